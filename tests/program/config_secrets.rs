@@ -237,7 +237,7 @@ async fn new_reference_is_rejected_while_listener_would_be_denied() {
         &site.admin,
         "config put plain.yaml - -n prod",
         converted,
-        "would be denied access",
+        "would be denied access (count: 1, such as app@",
     );
 
     site.grant("app", "prod:*:secret/old r");

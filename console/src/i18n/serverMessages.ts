@@ -34,7 +34,7 @@ const WORDS: [RegExp, string][] = [
   ],
   [/^the current password is incorrect$/, say('The current password is incorrect.')],
   [/^user not found!$/, say('not logged in')],
-  [/^authorization failed!$/, say('no permission')],
+  [/^authorization failed!/, say('no permission')],
   [/^token (expired|invalid)!$/, say('login expired')],
   [/^too many failed logins/, say('Too many failed logins. Try again in a minute.')],
   [/^the setup code .*is missing or wrong/, say('The setup code is incorrect. Copy it from the log of any node.')],

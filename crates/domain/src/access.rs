@@ -12,6 +12,7 @@ mod external;
 mod jwt;
 mod login;
 mod logouts;
+mod missing_permission;
 mod password;
 mod renewal;
 mod resource;
@@ -27,6 +28,7 @@ pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPP
 pub use jwt::{Jwt, JwtHeader};
 pub use login::{Login, LoginStatus};
 pub use logouts::{LOGOUTS_MAX, Logout, LogoutChange, Logouts};
+pub use missing_permission::{MissingPermission, ResourceName};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::ConsoleSessionClaims;
 pub use resource::{Action, Actions, Kind, Resource, is_secret_pattern, normalize_pattern, patterns_overlap};

@@ -4,6 +4,7 @@
 //! The command line also talks to nodes of the previous release, so a new field needs `#[serde(default)]`. The routes
 //! of Nacos have no types here, because Nacos, r-nacos and their versions each respond differently.
 
+pub mod access;
 pub mod ai;
 pub mod audit;
 pub mod clients;

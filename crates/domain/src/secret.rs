@@ -309,6 +309,9 @@ pub enum SecretError {
 pub trait SecretReader: fmt::Debug + Send + Sync {
     /// Whether the client may currently read the config with the values of these secrets.
     fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool;
+
+    /// The user or API token of the client; empty if it has not logged in.
+    fn user(&self) -> String;
 }
 
 #[cfg(test)]

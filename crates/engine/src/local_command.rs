@@ -62,6 +62,13 @@ pub enum LocalCommand {
         /// Name of the user.
         user: String,
     },
+    /// Lock or unlock a user.
+    LockUser {
+        /// Name of the user.
+        user: String,
+        /// False to unlock the user.
+        locked: bool,
+    },
     /// List users.
     Users,
     /// Assign a role to a user.

@@ -25,6 +25,7 @@ use domain::model::NamespaceId;
 use rnacos_service::access::injected_bugs;
 use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity};
+use rnacos_service::api_code;
 use rnacos_service::config::RawConfigName;
 use rnacos_service::naming::ServiceName;
 
@@ -111,13 +112,13 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
         }
     };
     let (mut who, mut permitted) = check().await;
-    if let Err(denied) = permitted
-        && access.catch_up_before_denial(&credentials, denied).await
+    if let Err(denied) = &permitted
+        && access.catch_up_before_denial(&credentials, denied.clone()).await
     {
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
-        let (user, reason) = access.explain_rejection(&who, &credentials, denied);
+        let (user, reason) = access.explain_rejection(&who, &credentials, denied.clone());
         let refusable = describe_unauthorized_request(call, &user);
         if !is_observed {
             access.unauthorized_requests.record_rejected(&refusable, reason);
@@ -183,7 +184,7 @@ pub(super) fn access_denied_failure(denied: AccessDenied) -> Failure {
     }
     Failure::Response {
         code: FORBIDDEN,
-        message: denied.to_string(),
+        message: api_code::denial_message(&denied),
     }
 }
 

@@ -178,7 +178,7 @@ fn record_denied_client(access: &Access, client: &Client, is_enforced: bool) {
     let mut last = AccessDenied::NoUser;
     let mut permits = |needs: AccessRequirement<'_>| {
         let permitted = access.check_permission_for_any(&identities, &needs);
-        permitted.inspect_err(|denied| last = *denied)
+        permitted.inspect_err(|denied| last = denied.clone())
     };
     let requests = handlers::forbidden_request_types(client, &mut permits);
 
@@ -193,6 +193,6 @@ fn record_denied_client(access: &Access, client: &Client, is_enforced: bool) {
         };
         access
             .unauthorized_requests
-            .record_existing_subscription(&held, reason, is_enforced);
+            .record_existing_subscription(&held, reason.clone(), is_enforced);
     }
 }

@@ -152,13 +152,13 @@ fn login_success_reply(welcome: &LoginGrant) -> Reply {
 fn login_denied_reply(denied: AccessDenied) -> Reply {
     let status = match denied {
         AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
-        denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+        _ if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::FORBIDDEN,
     };
     let text = match denied {
         // Same message as in Nacos 3. It does not reveal whether the user exists.
         AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
-        denied => denied.to_string(),
+        _ => denied.to_string(),
     };
     let reason = match denied {
         AccessDenied::NoUser => Some(Reason::InvalidCredentials),

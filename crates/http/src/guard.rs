@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use http::StatusCode;
-use http::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER};
+use http::header::{AUTHORIZATION, HeaderName, HeaderValue, RETRY_AFTER};
 
 use super::dialect::Dialect;
-use super::form::Params;
+use super::form::{self, Params};
 use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
 use super::routes::{Api, Call, Policy, Route, RouteAccess, Verb};
@@ -24,8 +25,12 @@ use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
 use rnacos_service::access::{
     self as service, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity,
 };
+use rnacos_service::api_code;
 use rnacos_service::base::caller::{Authorization, Caller, RequestInfo};
 use rnacos_service::base::release_options::ReleaseOptions;
+
+/// The response header that names the permission which would have allowed a request.
+const MISSING_PERMISSION_HEADER: HeaderName = HeaderName::from_static("x-rnacos-missing-permission");
 
 /// The API area of a route, which determines whether it requires authentication; `None` if the route is open
 /// to everyone. Routes for configs and services need the same permissions everywhere, but the area depends on
@@ -211,15 +216,15 @@ async fn authenticate_and_authorize(
         Err(denied) => (Identity::Anonymous, Err(denied)),
     };
     let (mut who, mut checked) = attempt().await;
-    if let Err(denied) = checked
-        && access.catch_up_before_denial(&credentials, denied).await
+    if let Err(denied) = &checked
+        && access.catch_up_before_denial(&credentials, denied.clone()).await
     {
         (who, checked) = attempt().await;
     }
     let Err(denied) = checked else {
         return Ok((who, by_password));
     };
-    let (user, reason) = access.explain_rejection(&who, &credentials, denied);
+    let (user, reason) = access.explain_rejection(&who, &credentials, denied.clone());
     let refusable = describe_unauthorized_request(route, request, &user);
     if is_observed {
         access.unauthorized_requests.record_served(&refusable, reason);
@@ -241,7 +246,7 @@ async fn authenticate_and_authorize(
     } else {
         denied
     };
-    Err(Box::new(denied_reply(route, request.uri.path(), denied)))
+    Err(Box::new(denied_reply(route, request.uri.path(), &denied)))
 }
 
 /// User and password from HTTP Basic authentication, for tools that support nothing else.
@@ -312,8 +317,9 @@ pub(super) fn request_token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
 }
 
 /// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
-/// `{code,message,data}` as in Nacos 3.2.
-pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> Reply {
+/// `{code,message,data}` as in Nacos 3.2. The error page stays exactly that of Nacos, so only its header names the missing
+/// permission.
+pub(super) fn denied_reply(route: &Route, path: &str, denied: &AccessDenied) -> Reply {
     let status = match denied {
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
@@ -326,7 +332,7 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> R
                     "Code: 401, Message: User not found! Please check user exist or password is right!."
                         .to_owned()
                 }
-                denied => format!("Code: 403, Message: {denied}."),
+                denied => format!("Code: 403, Message: {}.", api_code::denial_message(denied)),
             };
             let (code, message) = match denied {
                 denied if denied.is_temporary() => (30_000, "server error"),
@@ -342,7 +348,50 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> R
             .headers_mut()
             .insert(RETRY_AFTER, HeaderValue::from_static("60"));
     }
+    if let Some(permission) = api_code::missing_permission(denied) {
+        reply::add_text_header(reply.headers_mut(), MISSING_PERMISSION_HEADER, &permission);
+    }
     reply::with_reason(reply, denied.reason())
+}
+
+/// The query and the body of a request, which are kept until its handler has checked the permissions.
+#[derive(Debug, Default)]
+pub(super) struct RequestText {
+    query: String,
+    body: Bytes,
+}
+
+impl RequestText {
+    pub(super) fn of(request: &Request) -> RequestText {
+        RequestText {
+            query: request.uri.query().unwrap_or_default().to_owned(),
+            body: request.body.clone(),
+        }
+    }
+
+    /// Hides the resource of a handler's denial, unless the client has named it or may read it.
+    pub(super) fn redact(
+        &self,
+        denied: &AccessDenied,
+        permissions: Option<&CallerPermissions>,
+    ) -> AccessDenied {
+        let AccessDenied::Missing(permission) = denied else {
+            return denied.clone();
+        };
+        let is_known = |resource: &Resource<'_>, name: &str| {
+            self.contains(name)
+                || permissions.is_some_and(|it| it.check_permission(resource, Action::Read).is_ok())
+        };
+        permission.without_unknown_name(is_known).into()
+    }
+
+    fn contains(&self, name: &str) -> bool {
+        let has_name = |text: &[u8]| {
+            String::from_utf8_lossy(text).contains(name)
+                || form::decode(text).is_ok_and(|text| text.contains(name))
+        };
+        has_name(self.query.as_bytes()) || has_name(&self.body)
+    }
 }
 
 fn describe_unauthorized_request<'a>(

@@ -110,11 +110,15 @@ pub(super) fn without_body(reply: Reply) -> Reply {
     Response::from_parts(head, ResponseBody::default())
 }
 
-/// Adds a warning to the response of a change that was applied despite a problem. Non-ASCII characters and `%` are
-/// percent-encoded.
+/// Adds a warning to the response of a change that was applied despite a problem.
 pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
-    let mut text = String::with_capacity(warning.len());
-    for byte in warning.bytes() {
+    add_text_header(headers, HeaderName::from_static("x-rnacos-warning"), warning);
+}
+
+/// Adds a header with any text. Non-ASCII characters and `%` are percent-encoded.
+pub(super) fn add_text_header(headers: &mut HeaderMap, name: HeaderName, value: &str) {
+    let mut text = String::with_capacity(value.len());
+    for byte in value.bytes() {
         match byte {
             b' '..=b'~' if byte != b'%' => text.push(byte.into()),
             _ => text.push_str(&format!("%{byte:02X}")),
@@ -122,7 +126,7 @@ pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
     }
     // The escaped string is always a valid header value.
     if let Ok(text) = HeaderValue::try_from(text) {
-        headers.insert(HeaderName::from_static("x-rnacos-warning"), text);
+        headers.insert(name, text);
     }
 }
 

@@ -53,8 +53,8 @@ use crate::base::replicated_log::ReplicatedLog;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
-    ADMINISTRATOR_ROLE, Action, Directory, Kind, Logouts, Resource, TokenError, TokenHash, VisibilityFilter,
-    constant_time_eq,
+    ADMINISTRATOR_ROLE, Action, Directory, Kind, Logouts, MissingPermission, Resource, TokenError, TokenHash,
+    VisibilityFilter, constant_time_eq,
 };
 use domain::state::Reader;
 use engine::clock;
@@ -354,10 +354,17 @@ impl Access {
             _ => roles.any(|role| role == ADMINISTRATOR_ROLE),
         };
         if allowed {
-            Ok(())
-        } else {
-            Err(AccessDenied::NotAllowed)
+            return Ok(());
         }
+        Err(AccessDenied::from(match *needs {
+            AccessRequirement::Resource(resource, action) => {
+                MissingPermission::Exact(action, resource.into())
+            }
+            AccessRequirement::AnyOf(kind, namespace, group) => {
+                MissingPermission::to_list(kind, Some(namespace), group)
+            }
+            _ => MissingPermission::Administrator,
+        }))
     }
 
     /// Returns a filter for the resources that a client may list, in one namespace or in all. Fails if the client may
@@ -377,7 +384,7 @@ impl Access {
         let directory = self.state.access_directory();
         directory
             .visibility_filter(who.roles(&directory), kind, namespace)
-            .ok_or(AccessDenied::NotAllowed)
+            .ok_or_else(|| MissingPermission::to_list(kind, namespace, None).into())
     }
 
     /// Catches up with the leader before a client is rejected. The user, password or permission may have just
@@ -386,6 +393,7 @@ impl Access {
     pub async fn catch_up_before_denial(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
             AccessDenied::NotAllowed
+            | AccessDenied::Missing(_)
             | AccessDenied::NoSecretReadPermission
             | AccessDenied::NoSecretWritePermission
             | AccessDenied::OnlyForApplications => true,

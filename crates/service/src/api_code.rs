@@ -8,6 +8,7 @@
 
 use std::borrow::Cow;
 
+use domain::access::AccessDenied;
 use engine::error::{AiRejection, Error, NamingRejection};
 
 /// Maximum length of an error message, in characters; longer client input is truncated. The limit is large enough for
@@ -290,6 +291,22 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         throws,
         message,
     }
+}
+
+/// The message of a denial, followed by the missing permission if it is known.
+pub fn denial_message(denied: &AccessDenied) -> String {
+    match missing_permission(denied) {
+        Some(permission) => format!("{denied} missing permission: {permission}"),
+        None => denied.to_string(),
+    }
+}
+
+/// The permission that would have allowed a request.
+pub fn missing_permission(denied: &AccessDenied) -> Option<String> {
+    let AccessDenied::Missing(permission) = denied else {
+        return None;
+    };
+    Some(truncate_with_size_suffix(&permission.to_string(), ERROR_MESSAGE_CHARS_MAX).into_owned())
 }
 
 /// The error's own message, for APIs that do not require a specific text.

@@ -103,7 +103,7 @@ impl SecretResolver {
             || (*who != Identity::Anonymous
                 && self
                     .access
-                    .catch_up_before_denial(&Credentials::default(), denied)
+                    .catch_up_before_denial(&Credentials::default(), denied.clone())
                     .await
                 && may_read());
         if !is_allowed {

@@ -4,6 +4,8 @@
 //! listen to. An instance belongs to the process that registered it. An instance that was registered over HTTP or by an
 //! operator has no connection, so all processes at its address are included, and the result is marked as uncertain.
 
+mod listener_services;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
@@ -89,6 +91,14 @@ struct ServiceProviders {
     addresses: HashSet<String>,
 }
 
+/// Client processes, and what their connections use.
+struct ClusterProcesses {
+    processes: Vec<ClientProcess>,
+    /// By connection ID.
+    used: HashMap<String, ClientDependencies>,
+    unresponsive_nodes: Vec<u64>,
+}
+
 impl Services {
     /// The dependencies of a service, limited to what the client may see. Queries all nodes.
     pub async fn service_dependencies(
@@ -111,6 +121,24 @@ impl Services {
         wanted
             .addresses
             .extend(callers.first.iter().map(|one| one.ip.clone()));
+        let ClusterProcesses {
+            processes,
+            used,
+            unresponsive_nodes,
+        } = self.cluster_processes(wanted).await;
+        let mut found = ServiceDependencies {
+            caller_count: callers.count,
+            callers: self.group_callers(&callers.first, &processes, &used),
+            unresponsive_nodes,
+            ..ServiceDependencies::default()
+        };
+        self.add_provider_dependencies(&mut found, &own, &processes, &used);
+        retain_visible(&mut found, naming, config);
+        found
+    }
+
+    /// The client processes on all nodes that have one of these connections or addresses.
+    async fn cluster_processes(&self, wanted: DependencyQuery) -> ClusterProcesses {
         let mut links = self.local_client_dependencies(&wanted);
         let mut unresponsive_nodes = Vec::new();
         let here = self.node.id();
@@ -139,15 +167,11 @@ impl Services {
             (node, one.client.clone())
         });
         let processes = group_into_processes(clients.collect());
-        let mut found = ServiceDependencies {
-            caller_count: callers.count,
-            callers: self.group_callers(&callers.first, &processes, &used),
+        ClusterProcesses {
+            processes,
+            used,
             unresponsive_nodes,
-            ..ServiceDependencies::default()
-        };
-        self.add_provider_dependencies(&mut found, &own, &processes, &used);
-        retain_visible(&mut found, naming, config);
-        found
+        }
     }
 
     fn service_providers(&self, service: &ServiceKey) -> ServiceProviders {

@@ -503,6 +503,7 @@ async fn check_access_routes(api: &mut ValidatingClient) {
     api.call("lockUser", "username=ann&locked=true").await;
     api.call("createApiToken", "name=ci&role=of-ann&days=1").await;
     api.call("listApiTokens", "").await;
+    api.call("getCaller", "").await;
     api.call("revokeApiToken", "name=ci").await;
     api.call("listLogins", "").await;
     api.call("listObservedRequests", "").await;

@@ -145,6 +145,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
         ("GET", "/rnacos/p/login", vec![no_provider()]),
         ("GET", "/v3/console/rnacos/access/required", Vec::new()),
         ("GET", "/v3/console/rnacos/access/tokens", Vec::new()),
+        ("GET", "/v3/console/rnacos/access/whoami", Vec::new()),
     ];
     rows.extend(additions.into_iter().map(|(method, path, cases)| RouteCases {
         method,

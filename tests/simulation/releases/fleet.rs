@@ -23,6 +23,10 @@ impl SecretReader for MayReadSecrets {
     fn may_read(&self, _key: &ConfigKey, _pins: &SecretPins) -> bool {
         true
     }
+
+    fn user(&self) -> String {
+        String::new()
+    }
 }
 
 pub(super) struct Fleet {

@@ -616,6 +616,7 @@ export const server: Record<string, string> = {
     '用户 {1} 仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {2}：请将账号移出该用户组，或锁定该用户',
   'these users still have role {} through a group of their SSO or LDAP account: {}':
     '以下用户仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {1}：{2}',
+  'role {} has no permissions yet': '角色 {1} 还没有任何权限',
   'revoked the API tokens of role {}: {}': '已撤销角色 {1} 的 API 令牌：{2}',
   'role {} still grants access to these resources through: {}': '角色 {1} 仍可通过以下权限访问这些资源：{2}',
   'these scheduled proposals will now fail, unless they are scheduled and approved again: {}':

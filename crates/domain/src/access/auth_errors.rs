@@ -1,10 +1,11 @@
 //! Authentication and authorization errors.
 
+use super::MissingPermission;
 use super::TokenError;
 use crate::model::Reason;
 
 /// Reason why a request is denied. The messages match those of Nacos, because tools compare them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
     /// There are no credentials, the user does not exist, or the password is wrong.
     #[error("user not found!")]
@@ -25,6 +26,9 @@ pub enum AccessDenied {
     /// The user does not have the required permission.
     #[error("authorization failed!")]
     NotAllowed,
+    /// Like [`AccessDenied::NotAllowed`], if one permission would allow the request.
+    #[error("authorization failed!")]
+    Missing(Box<MissingPermission>),
     /// The config uses secrets, and the client is not logged in or may not read all of them.
     #[error(
         "the config uses secrets: log in as a user with read permission for the config and for each of its secrets"
@@ -63,13 +67,13 @@ pub enum AccessDenied {
 
 impl AccessDenied {
     /// The stable code, if programs handle this error.
-    pub fn reason(self) -> Option<Reason> {
+    pub fn reason(&self) -> Option<Reason> {
         match self {
             AccessDenied::NoUser => Some(Reason::LoginRequired),
             AccessDenied::NoAdministrator => Some(Reason::NoAdministrator),
             AccessDenied::NotLoggedIn => Some(Reason::InvalidCredentials),
             AccessDenied::Token(_) => Some(Reason::InvalidToken),
-            AccessDenied::NotAllowed => Some(Reason::PermissionDenied),
+            AccessDenied::NotAllowed | AccessDenied::Missing(_) => Some(Reason::PermissionDenied),
             AccessDenied::NoSecretReadPermission | AccessDenied::NoSecretWritePermission => {
                 Some(Reason::SecretPermissionDenied)
             }
@@ -78,10 +82,16 @@ impl AccessDenied {
     }
 
     /// True if the same request may succeed later, or on another node.
-    pub fn is_temporary(self) -> bool {
+    pub fn is_temporary(&self) -> bool {
         matches!(
             self,
             AccessDenied::Starting | AccessDenied::ProviderUnavailable | AccessDenied::NotStored
         )
+    }
+}
+
+impl From<MissingPermission> for AccessDenied {
+    fn from(permission: MissingPermission) -> AccessDenied {
+        AccessDenied::Missing(Box::new(permission))
     }
 }

@@ -340,7 +340,7 @@ impl Directory {
             DirectoryEdit::InitSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
             DirectoryEdit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
             DirectoryEdit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
-            DirectoryEdit::CreateToken { name, token } => self.create_token(name, token),
+            DirectoryEdit::CreateToken { name, token } => self.create_token_for_existing_role(name, token),
             DirectoryEdit::RevokeToken(name) => Ok(match self.tokens.get_key_value(name.as_ref()) {
                 Some((name, _)) => vec![DirectoryChange::Token(Arc::clone(name), None)],
                 None => Vec::new(),
@@ -426,14 +426,29 @@ impl Directory {
         changes
     }
 
-    fn create_token(&self, name: &str, token: &ApiToken) -> Result<Vec<DirectoryChange>, DirectoryError> {
-        if self.tokens.contains_key(name) || self.token_names.contains_key(&token.hash) {
-            return Err(DirectoryError::Exists);
-        }
+    /// The rule below feature level 9.
+    fn create_token_for_existing_role(
+        &self,
+        name: &str,
+        token: &ApiToken,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let changes = self.create_token(name, token);
         let role = &*token.role;
         let has_role = self.users_with_role(role).next().is_some() || self.permissions.contains_key(role);
-        if !has_role {
-            return Err(DirectoryError::NoRole);
+        if has_role || matches!(changes, Err(DirectoryError::Exists)) {
+            return changes;
+        }
+        Err(DirectoryError::NoRole)
+    }
+
+    /// Creates an API token, whose role may be new.
+    pub(crate) fn create_token(
+        &self,
+        name: &str,
+        token: &ApiToken,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        if self.tokens.contains_key(name) || self.token_names.contains_key(&token.hash) {
+            return Err(DirectoryError::Exists);
         }
         if self.tokens.len() >= USER_DIRECTORY_ENTRIES_MAX {
             return Err(DirectoryError::TooMany);

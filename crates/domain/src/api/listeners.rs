@@ -64,4 +64,11 @@ pub struct ListeningClient {
     pub app: String,
     /// Time of the last message, as Unix time in milliseconds; `None` for a long poll.
     pub heard_ms: Option<i64>,
+    /// The user or API token of the client. Omitted if it has none, or if the caller may not write the config.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub user: String,
+    /// With `withServices`, the services that the client's process provides and the caller may read, as
+    /// `NAMESPACE/GROUP/NAME`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<String>,
 }

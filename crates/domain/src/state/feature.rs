@@ -71,6 +71,7 @@ features! {
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
     ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";
+    TokenRoles = 9, "An API token can have a role that no user has";
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
     PushConflicts = 9, "A config records whether a push has published it, so that a push reverts no other change";

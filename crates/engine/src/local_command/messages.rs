@@ -13,6 +13,8 @@ impl LocalCommand {
             }
             Self::AddUser { user, .. } => format!("created user {user}"),
             Self::DeleteUser { user } => format!("deleted user {user}"),
+            Self::LockUser { user, locked: true } => format!("locked user {user}"),
+            Self::LockUser { user, locked: false } => format!("unlocked user {user}"),
             Self::Bind { role, user } => format!("assigned role {role} to user {user}"),
             Self::Unbind { role, user } => format!(
                 "removed role {role} from {}",

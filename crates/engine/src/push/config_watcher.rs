@@ -24,12 +24,19 @@ pub struct ConfigWatcher {
     tag: Mutex<Option<Box<str>>>,
     /// Labels that the client has sent for its connection.
     labels: Option<Arc<ClientLabels>>,
-    /// Checks the client's permission to read secrets. Not set for tools that read configs without resolving their
-    /// secrets.
-    secret_reader: OnceLock<Arc<dyn SecretReader>>,
+    login: OnceLock<Login>,
     /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
     marks: DirtySet<Slot>,
+}
+
+/// The credentials of a client.
+#[derive(Debug)]
+enum Login {
+    /// An application, which gets the values of the secrets that it may read.
+    Application(Arc<dyn SecretReader>),
+    /// A tool that reads configs without resolving their secrets.
+    Tool(Arc<dyn SecretReader>),
 }
 
 impl ConfigWatcher {
@@ -45,7 +52,7 @@ impl ConfigWatcher {
             ip: ip.into(),
             tag: Mutex::new(tag.map(Box::from)),
             labels,
-            secret_reader: OnceLock::new(),
+            login: OnceLock::new(),
             received: Mutex::default(),
             marks: DirtySet::default(),
         }
@@ -63,13 +70,29 @@ impl ConfigWatcher {
 
     /// Sets the check of the client's permission to read secrets. Later calls have no effect.
     pub fn set_secret_reader(&self, reader: Arc<dyn SecretReader>) {
-        self.secret_reader.get_or_init(|| reader);
+        self.login.get_or_init(|| Login::Application(reader));
+    }
+
+    /// Sets the credentials of a tool, which only identify it. Later calls have no effect.
+    pub fn set_tool_login(&self, login: Arc<dyn SecretReader>) {
+        self.login.get_or_init(|| Login::Tool(login));
     }
 
     /// The check of the client's permission to read secrets; `None` for a tool that reads configs without resolving
     /// them.
     pub fn secret_reader(&self) -> Option<&dyn SecretReader> {
-        self.secret_reader.get().map(Arc::as_ref)
+        match self.login.get()? {
+            Login::Application(reader) => Some(reader.as_ref()),
+            Login::Tool(_) => None,
+        }
+    }
+
+    /// The user or API token of the client; empty if it has not logged in.
+    pub fn user(&self) -> String {
+        match self.login.get() {
+            Some(Login::Application(login) | Login::Tool(login)) => login.user(),
+            None => String::new(),
+        }
     }
 
     /// Changes the tag of the client.

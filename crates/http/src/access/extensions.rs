@@ -6,12 +6,13 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::handler_output::HandlerOutput;
-use crate::reply;
 use crate::routes::{Call, Route, route_table};
+use crate::{guard, reply};
 use domain::access::{Kind, Resource};
+use domain::api::access::CreatedApiTokenJson;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::access::ApiArea;
+use rnacos_service::access::{ApiArea, Identity};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -23,6 +24,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 create_token;
     Delete "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 revoke_token;
     Get    "/v3/console/rnacos/access/effective" Console Users Nothing V3 effective_permissions;
+    Get    "/v3/console/rnacos/access/whoami"    Console Checked Log   V3 describe_caller;
 };
 
 /// Default validity of an API token, in days.
@@ -97,15 +99,6 @@ fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.access.accounts.api_tokens())
 }
 
-/// A new API token.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct CreatedApiTokenJson {
-    name: String,
-    role: String,
-    /// The secret value, which cannot be retrieved later.
-    token: String,
-}
-
 /// Creates a token. Its value is returned only in this response and cannot be retrieved later.
 fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.params.required("name")?.to_owned();
@@ -116,14 +109,14 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
         .unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
     let services = Arc::clone(call.services);
     let caller = call.caller();
-    call.reply_async(async move {
-        let token = services
-            .access
-            .accounts
-            .create_api_token(&name, &role, days, &caller)
-            .await?;
-        Ok(CreatedApiTokenJson { name, role, token })
-    })
+    let dialect = call.route.dialect;
+    Ok(HandlerOutput::deferred(async move {
+        let accounts = &services.access.accounts;
+        let token = accounts.create_api_token(&name, &role, days, &caller).await?;
+        let warning = accounts.empty_role_warning(&role);
+        let reply = dialect.reply(CreatedApiTokenJson { name, role, token });
+        Ok(reply::with_warnings(reply, warning.as_slice()))
+    }))
 }
 
 fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
@@ -158,4 +151,20 @@ fn effective_permissions(call: Call<'_>) -> Result<HandlerOutput> {
             .access
             .effective_permissions(user, resource.as_ref()),
     )
+}
+
+/// The client's own identity and permissions, which every client may see.
+fn describe_caller(call: Call<'_>) -> Result<HandlerOutput> {
+    let identity = call.identity.clone();
+    let token = guard::request_token(&call).map(str::to_owned);
+    let from = guard::trusted_client_ip(call.request);
+    let access = Arc::clone(&call.services.access);
+    call.reply_async(async move {
+        // A token has not been checked yet if the route requires no login.
+        let who = match identity {
+            Identity::Anonymous => access.token_identity(token.as_deref(), from).await,
+            who => who,
+        };
+        Ok(access.describe_identity(&who))
+    })
 }

@@ -1,9 +1,10 @@
 //! Descriptions of the operations for logins, users, API tokens and the audit log. See [`crate::openapi`].
 
 use super::AccessTokenJson;
-use super::extensions::{AuthRequirementJson, AuthSwitchJson, CreatedApiTokenJson};
+use super::extensions::{AuthRequirementJson, AuthSwitchJson};
 use crate::openapi::{Operation, Parameter, Response, json, json_lines, operations, parameters, v3_json};
 use crate::pagination::PageJson;
+use domain::api::access::{CallerJson, CreatedApiTokenJson};
 use rnacos_service::access::api_tokens::ListedApiToken;
 use rnacos_service::access::audit::{AuditLogRow, AuditPage};
 use rnacos_service::access::cluster_wide::{ClusterLogins, ClusterUnauthorizedRequests};
@@ -133,4 +134,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "groupName": String, "Group of the resource whose permissions are checked.";
         Optional "name": String, "Name of the resource whose permissions are checked.";
     } => v3_json::<EffectivePermissions>();
+
+    /// Returns the name, roles and permissions of the caller.
+    Get "/v3/console/rnacos/access/whoami" getCaller => v3_json::<CallerJson>();
 };

@@ -183,6 +183,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG_KEY_PARAMETERS] {
         Optional "first": u32, "Maximum number of listeners to return. Listeners with an outdated config version come \
             first.";
+        Optional "withServices": bool, "Whether to find the services that each listener provides.";
     } => v3_json::<ClusterDeliveryStatus>();
 
     /// Notifies the listeners that do not have the latest version of a config.

@@ -14,9 +14,11 @@ use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Kind, Resource};
 use domain::ai::config_ownership::is_internal_ai_config;
 use domain::api::configs::ConfigKeyJson;
+use domain::api::listeners::ClusterDeliveryStatus;
 use domain::config::{ConfigHistoryRow, Entry};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
+use rnacos_service::Services;
 use rnacos_service::config::preview::ConfigDifference;
 
 #[rustfmt::skip]
@@ -137,14 +139,44 @@ fn deleted_config_json(row: &ConfigHistoryRow) -> DeletedConfigJson<'_> {
 fn list_listeners(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        Ok(services
-            .configs
-            .listeners
-            .delivery_status(&key, first, &services.clients)
-            .await)
+    // Those who may change a config need to know whom the change affects.
+    let shows_users = call
+        .check_permission(&Resource::config(&key), Action::Write)
+        .is_ok();
+
+    if call.params.flag("withServices")? != Some(true) {
+        let services = Arc::clone(call.services);
+        return call
+            .reply_async(async move { Ok(delivery_status(&services, &key, first, shows_users).await) });
+    }
+    let visible = call.permissions().visibility_filter_or_empty(Kind::Naming);
+    call.reply_expensive_read(move |services| {
+        tokio::runtime::Handle::current().block_on(async {
+            let mut status = delivery_status(services, &key, first, shows_users).await;
+            services
+                .add_listener_services(&mut status.found.clients, &visible)
+                .await;
+            Ok(status)
+        })
     })
+}
+
+async fn delivery_status(
+    services: &Services,
+    key: &ConfigKey,
+    first: usize,
+    shows_users: bool,
+) -> ClusterDeliveryStatus {
+    let listeners = &services.configs.listeners;
+    let mut status = listeners.delivery_status(key, first, &services.clients).await;
+    if !shows_users {
+        status
+            .found
+            .clients
+            .iter_mut()
+            .for_each(|client| client.user.clear());
+    }
+    status
 }
 
 /// The number of listeners that were notified.

@@ -70,8 +70,8 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
         let access = &services.access;
         let mut who = access.authenticate(&credentials, from).await;
         // Catch up and retry before denying access: the user may have just logged in through another node.
-        if let Err(denied) = who
-            && access.catch_up_before_denial(&credentials, denied).await
+        if let Err(denied) = &who
+            && access.catch_up_before_denial(&credentials, denied.clone()).await
         {
             who = access.authenticate(&credentials, from).await;
         }

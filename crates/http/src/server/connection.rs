@@ -312,15 +312,16 @@ fn handler_error_reply(
     route: &Route,
     path: &str,
     permissions: Option<&CallerPermissions>,
+    request: &guard::RequestText,
     error: &Error,
 ) -> Reply {
-    let Error::Denied(denied) = *error else {
+    let Error::Denied(denied) = error else {
         return error_reply(route.dialect, error);
     };
     if let Some(permissions) = permissions {
-        permissions.record_rejected(denied);
+        permissions.record_rejected(denied.clone());
     }
-    guard::denied_reply(route, path, denied)
+    guard::denied_reply(route, path, &request.redact(denied, permissions))
 }
 
 /// Calls the handler of a route, unless it is a naming request that an operator has blocked, or a naming read while the
@@ -393,6 +394,11 @@ async fn admit_and_handle(
     // Drop the request before waiting, because a long poll may last half a minute and its body may be up to 32 MiB.
     // The path is copied, because a clone of the URI would keep the connection's read buffer allocated.
     let path = request.uri.path().to_owned();
+    let request_text = if permissions.is_some() && !route.has(Policy::LongPoll) {
+        guard::RequestText::of(&request)
+    } else {
+        guard::RequestText::default()
+    };
     drop(request);
     let result = match called {
         Ok(Ok(HandlerOutput::Ready(reply))) => Ok(Ok(reply)),
@@ -401,8 +407,9 @@ async fn admit_and_handle(
         Err(_panic) => Err(()),
     };
     let result = result.unwrap_or_else(|()| Err(handler_panic_error(services, route)));
-    let reply =
-        result.unwrap_or_else(|error| handler_error_reply(route, &path, permissions.as_ref(), &error));
+    let reply = result.unwrap_or_else(|error| {
+        handler_error_reply(route, &path, permissions.as_ref(), &request_text, &error)
+    });
     finish_request(services, route, reply, audited, client, tally, head_only)
 }
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::accounts::{Accounts, check_name};
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
-use domain::access::{ApiToken, DirectoryEdit, TokenHash, new_token};
+use domain::access::{ADMINISTRATOR_ROLE, ApiToken, DirectoryEdit, TokenHash, new_token};
+pub use domain::api::access::ListedApiToken;
 use domain::model::format_date_time;
+use domain::proposal::EMERGENCY_ROLE;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
@@ -17,33 +17,11 @@ pub const VALIDITY_DAYS_MAX: u32 = 3_650;
 
 const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
-/// An API token as shown in lists.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ListedApiToken {
-    /// Name of the API token.
-    pub name: String,
-    /// The role whose permissions the token has.
-    pub role: String,
-    /// The user who created the token.
-    pub creator: String,
-    /// Creation time, as Unix time in milliseconds.
-    pub created_ms: i64,
-    /// Expiry time, as Unix time in milliseconds.
-    pub expires_ms: i64,
-    /// Expiry time as a human-readable string, in UTC.
-    pub expires: String,
-    /// True if the token has expired.
-    pub is_expired: bool,
-}
-
-impl ListedApiToken {
-    /// Validity period of the token.
-    pub fn validity_period(&self) -> Validity {
-        Validity {
-            from_ms: self.created_ms,
-            until_ms: self.expires_ms,
-        }
+/// Validity period of an API token.
+pub fn validity_period(token: &ListedApiToken) -> Validity {
+    Validity {
+        from_ms: token.created_ms,
+        until_ms: token.expires_ms,
     }
 }
 
@@ -61,8 +39,7 @@ impl Accounts {
     /// Creates an API token and returns it. Only its hash is stored, so it cannot be read again.
     ///
     /// # Errors
-    /// The name is taken or invalid, the role does not exist, the validity is too long, or the Raft write
-    /// fails.
+    /// The name is taken, the name or the role is invalid, the validity is too long, or the Raft write fails.
     pub async fn create_api_token(
         &self,
         name: &str,
@@ -71,6 +48,7 @@ impl Accounts {
         caller: &Caller,
     ) -> Result<String> {
         check_name("name", name)?;
+        check_name("role", role)?;
         if !(1..=VALIDITY_DAYS_MAX).contains(&days) {
             return Err(Error::Invalid(format!(
                 "the API token lifetime must be 1 to {VALIDITY_DAYS_MAX} days"
@@ -93,6 +71,18 @@ impl Accounts {
         };
         self.apply_edit(edit, caller).await?;
         Ok(text)
+    }
+
+    /// A warning if the role of a new API token grants nothing, because its name may be mistyped.
+    pub fn empty_role_warning(&self, role: &str) -> Option<String> {
+        let is_built_in = [ADMINISTRATOR_ROLE, EMERGENCY_ROLE].contains(&role);
+        let has_permissions = self
+            .state
+            .access_directory()
+            .role_permissions(role)
+            .next()
+            .is_some();
+        (!is_built_in && !has_permissions).then(|| format!("role {role} has no permissions yet"))
     }
 
     /// All API tokens, sorted by name.

@@ -115,6 +115,11 @@ impl ConnectionCredentials {
         })
     }
 
+    /// The user or API token of the newest credentials, even if they are no longer valid.
+    pub fn newest_user(&self) -> Option<String> {
+        self.lock().last().map(|login| login.identity.name().to_owned())
+    }
+
     /// Removes all credentials.
     pub(crate) fn clear(&self) {
         self.lock().clear();

@@ -3,7 +3,9 @@
 use serde::Serialize;
 
 use super::{Access, Identity};
-use domain::access::{Action, Resource};
+use domain::access::{Action, Resource, token_name_of};
+pub use domain::api::access::PermissionRule;
+use domain::api::access::{CallerJson, CallerKind};
 
 /// Permissions of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
@@ -24,18 +26,6 @@ pub struct EffectivePermissions {
     /// The access decision for the resource in the request, if the request names one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decision: Option<AccessDecision>,
-}
-
-/// A permission of a role.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-#[schemars(rename = "PermissionRule")]
-pub struct PermissionRule {
-    /// The role that has the permission.
-    pub role: String,
-    /// The resource, with `*` as a wildcard.
-    pub resource: String,
-    /// `r`, `w` or `rw`; an administrator's permission covers everything.
-    pub action: String,
 }
 
 /// Whether a resource may be read and written.
@@ -61,6 +51,29 @@ impl Access {
             action: actions.as_str().to_owned(),
         });
         rules.collect()
+    }
+
+    /// A client's own name, roles and permissions.
+    pub fn describe_identity(&self, who: &Identity) -> CallerJson {
+        let directory = self.user_directory();
+        let (kind, name) = match who {
+            Identity::Anonymous => (CallerKind::Anonymous, ""),
+            Identity::User(name) => (CallerKind::User, &**name),
+            Identity::Token(name) => (CallerKind::Token, token_name_of(name)),
+            Identity::OidcClient(_) => (CallerKind::OidcClient, who.name()),
+            Identity::Server | Identity::LocalCli | Identity::RegistrySync => {
+                (CallerKind::Operator, who.name())
+            }
+        };
+        let token = directory.token(name).filter(|_| kind == CallerKind::Token);
+        CallerJson {
+            kind,
+            name: name.to_owned(),
+            expires_ms: token.map(|token| token.expires_ms),
+            is_administrator: self.is_administrator(who),
+            roles: who.roles(&directory).map(str::to_owned).collect(),
+            permissions: self.permission_rules(who),
+        }
     }
 
     /// Permissions of a user, and whether they allow access to `resource`.

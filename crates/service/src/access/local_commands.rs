@@ -54,6 +54,10 @@ impl Access {
                 self.require_user(user)?;
                 accounts.delete_user(user, &caller).await?
             }
+            LocalCommand::LockUser { user, locked } => {
+                self.require_user(user)?;
+                accounts.set_user_locked(user, *locked, &caller).await?
+            }
             LocalCommand::Bind { role, user } => self.bind_any_role(role, user, &caller).await?,
             LocalCommand::Unbind { role, user } => {
                 accounts.unbind_role(role, user.as_deref(), &caller).await?

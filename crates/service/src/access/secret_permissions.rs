@@ -64,4 +64,8 @@ impl SecretReader for CallerPermissions {
     fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool {
         SecretAccess(&self.access).may_read_config(&self.caller.identity, key, pins.names())
     }
+
+    fn user(&self) -> String {
+        self.caller.user().to_owned()
+    }
 }

@@ -27,7 +27,7 @@ pub struct LoginMethods {
 }
 
 /// Reason why an SSO login failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SsoLoginError {
     /// The identity provider did not authenticate the user.
     Provider(OidcError),
@@ -37,7 +37,7 @@ pub enum SsoLoginError {
 
 impl SsoLoginError {
     /// Error code for the login page, which shows the localized message.
-    pub fn code(self) -> &'static str {
+    pub fn code(&self) -> &'static str {
         match self {
             SsoLoginError::Provider(OidcError::Unavailable) => "silent",
             SsoLoginError::Provider(OidcError::TimedOut) => "late",
@@ -120,10 +120,10 @@ impl Access {
     fn provider_and_state_signing_key(
         &self,
     ) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
-        let unknown = SsoLoginError::Denied(AccessDenied::Starting);
-        let oidc = self.external_auth.oidc.as_ref().ok_or(unknown)?;
+        let unknown = || SsoLoginError::Denied(AccessDenied::Starting);
+        let oidc = self.external_auth.oidc.as_ref().ok_or_else(unknown)?;
         let directory = self.user_directory();
-        let secret = directory.generated_signing_secret().ok_or(unknown)?;
+        let secret = directory.generated_signing_secret().ok_or_else(unknown)?;
         Ok((oidc, derive_flow_key(secret)))
     }
 

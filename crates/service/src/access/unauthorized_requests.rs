@@ -90,7 +90,12 @@ impl UnauthorizedRequestLog {
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
     pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.record(request, RequestDisposition::Rejected, denied, clock::wall_ms());
+        self.record(
+            request,
+            RequestDisposition::Rejected,
+            denied.clone(),
+            clock::wall_ms(),
+        );
         if let Some(silent) = self.log_limiter.record(request.from, clock::now()) {
             let UnauthorizedRequest {
                 from,

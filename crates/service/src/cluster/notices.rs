@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::access_notices::AccessNotices;
 use super::capacity::CapacityGauges;
 use super::operation_notices::OperationNotices;
-use crate::access::api_tokens::ListedApiToken;
+use crate::access::api_tokens::{self, ListedApiToken};
 use crate::secret_resolver::SecretResolver;
 use domain::model::format_date_time;
 use engine::capacity::LimitUsage;
@@ -183,7 +183,7 @@ impl Notices {
     fn api_token_notices(&self, now_ms: i64) -> Vec<Notice> {
         let tokens = self.access.api_tokens().into_iter();
         let notice = |token: ListedApiToken| {
-            let (ends, _) = describe_expiry(token.validity_period(), now_ms)?;
+            let (ends, _) = describe_expiry(api_tokens::validity_period(&token), now_ms)?;
             Some(Notice {
                 message: format!(
                     "API token {} {ends}: create a replacement if it is still needed, then revoke it \
@@ -306,7 +306,11 @@ impl Notices {
             (&names::API_TOKEN_NOTICE, times[1].1),
         ] {
             page.add_header(family);
-            if let Some(earliest_ms) = tokens.iter().map(|token| time(token.validity_period())).min() {
+            if let Some(earliest_ms) = tokens
+                .iter()
+                .map(|token| time(api_tokens::validity_period(token)))
+                .min()
+            {
                 page.add_float(family, &[], earliest_ms as f64 / 1_000.0);
             }
         }

@@ -122,6 +122,7 @@ impl ConfigListenerReports {
                     md5: seen.md5_string(),
                     is_stable_only: watcher.with_client_properties(|client| client.reads_only_stable()),
                     is_suspended: self.resolver.is_suspended(key, &watcher),
+                    user: watcher.user(),
                     gray_name,
                     ..ListeningClient::default()
                 }

@@ -183,7 +183,9 @@ impl Configs {
                 labels: Some(&labels),
                 ..*who
             };
-            return ConfigWatch::new(&self.push, &who, self.read_index.read_point());
+            let watch = ConfigWatch::new(&self.push, &who, self.read_index.read_point());
+            watch.watcher.set_tool_login(login);
+            return watch;
         }
         let watch = ConfigWatch::new(&self.push, who, self.read_index.read_point());
         watch.watcher.set_secret_reader(login);

@@ -221,7 +221,7 @@ impl SecretResolver {
     }
 
     /// Handles [`PeerQuery::SecretListeners`]. Returns the number of listeners that would be denied, and some
-    /// addresses.
+    /// of them as `USER@ADDRESS`, or as `ADDRESS` if they have not logged in.
     pub(crate) async fn denied_listeners(
         &self,
         check: &SecretListenerPermissionQuery,
@@ -249,7 +249,10 @@ impl SecretResolver {
         let addresses = denied
             .iter()
             .take(LISTENERS_IN_ERROR_MAX)
-            .map(|(watcher, _)| watcher.ip().to_owned());
+            .map(|(watcher, _)| match watcher.user() {
+                user if user.is_empty() => watcher.ip().to_owned(),
+                user => format!("{user}@{}", watcher.ip()),
+            });
         (denied.len(), addresses.collect())
     }
 }

@@ -43,6 +43,11 @@ impl State {
                 let password_since = pending.credential_change_index(user)?;
                 Ok(Vec::from_iter(access.end_logins_before(user, password_since)))
             }
+            (None, AccessEdit::CreateToken { name, token })
+                if Feature::TokenRoles.is_enabled_at_level(self.level) =>
+            {
+                access.create_token(name, token)
+            }
             (None, _) => access.compute_changes(edit, index.0),
         };
         let outcome = match changes {

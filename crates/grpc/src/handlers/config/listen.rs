@@ -297,6 +297,12 @@ impl SecretReader for ConnectionSecretReader {
             .flatten()
             .any(|who| SecretAccess(&self.access).may_read_config(who, key, pins.names()))
     }
+
+    fn user(&self) -> String {
+        let client = self.client.upgrade();
+        let user = client.and_then(|client| client.credentials.newest_user());
+        user.unwrap_or_default()
+    }
 }
 
 /// Sends notifications over the client's stream.
