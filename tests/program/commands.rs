@@ -1,6 +1,7 @@
 //! Commands for configs and backups, run against real servers.
 
 mod access_removal;
+mod accounts;
 mod ai;
 mod ai_files;
 mod auth_server;
@@ -16,9 +17,11 @@ mod gray;
 mod instances;
 mod last_synced_state;
 mod limits;
+mod listeners;
 mod migration;
 mod mistyped_targets;
 mod nacos_replacement;
+mod names;
 mod outdated_changes;
 mod pipelines_of_0_8;
 mod pipes;

@@ -2,7 +2,8 @@
 //! messages are not part of it.
 //!
 //! `tests/fixtures/released/e60017cee.commands.txt` is what version 0.8 does for the cases in `contract/cases.txt`. To
-//! record it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
+//! record it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields, and tables may gain
+//! columns at the end.
 
 mod observe;
 
@@ -24,6 +25,12 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     (
         "config push pulled --yes --json",
         "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .counts:object .done:bool .message:string .namespace:string",
+    ),
+    // The name of a namespace is accepted.
+    ("config put a.yaml one -n Production --dry-run", "0 text"),
+    (
+        "config put a.yaml one -n Production --dry-run --json",
+        "0 json .done:bool .dryRun:bool .message:string .published:bool",
     ),
     // A restored node without a choice of authentication serves only this machine, so there is no warning.
     (
@@ -85,7 +92,7 @@ fn commands_keep_contract_of_previous_release() {
         let is_kept = match difference {
             Some((_, expected)) => now == *expected && now != *before,
             None if case.ends_with(" --json") => is_compatible_result(now, before),
-            None => now == *before,
+            None => now == *before || (before.contains('|') && now.starts_with(&format!("{before}|"))),
         };
         if !is_kept {
             writeln!(broken, "{case}\n  0.8: {before}\n  now: {now}").expect("it is a string");

@@ -10,6 +10,7 @@ pub(crate) mod follow;
 pub(crate) mod gray;
 pub(crate) mod import;
 pub(crate) mod limit;
+pub(crate) mod names;
 pub(crate) mod naming;
 pub(crate) mod release_options;
 pub(crate) mod secret;
@@ -41,7 +42,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::access::{AccessCommand, PermissionCommand, RoleCommand, UserCommand};
+use self::access::{AccessCommand, PermissionCommand, RoleCommand, TokenCommand, UserCommand};
 use self::ai::{McpOrAgentCommand, PromptCommand, SkillCommand};
 use self::backup::{BackupCommand, RestoreCommand};
 use self::cluster::{ClusterCommand, RecoverCommand};
@@ -50,6 +51,7 @@ use self::dev::DevCommand;
 use self::follow::FollowCommand;
 use self::import::{ExportCommand, ImportCommand};
 use self::limit::LimitCommand;
+use self::names::GivenNames;
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::secret::SecretCommand;
 use self::server::ConnectionArgs;
@@ -168,6 +170,11 @@ pub(crate) enum Command {
     /// On the machine of a running node, this command requires write access to the data directory instead of
     /// credentials. With --url or --profile, it requires an administrator's login.
     Permission(AccessCommand<PermissionCommand>),
+    /// Manage API tokens, with which scripts and pipelines authenticate.
+    #[command(subcommand)]
+    Token(TokenCommand),
+    /// Show the current user or API token, with its roles and permissions.
+    Whoami(ConnectionArgs),
     /// Show or change the members of a running cluster.
     Cluster(ClusterCommand),
     /// Inspect or repair the data directory of a stopped node.
@@ -217,6 +224,9 @@ pub(crate) struct ChangesCommand {
     /// Show only changes by this user.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub(crate) by: String,
+    /// Show only changes in this namespace.
+    #[arg(short, long, value_name = "NAMESPACE")]
+    pub(crate) namespace: Option<String>,
     /// Maximum number of changes to show.
     #[arg(long, value_name = "NUMBER", default_value_t = 5_000)]
     pub(crate) limit: usize,
@@ -314,6 +324,7 @@ pub(crate) struct ParsedCommandLine {
     pub(crate) action: Action,
     pub(crate) loaded: LoadedSettings,
     pub(crate) selection: ServerSelection,
+    pub(crate) names: GivenNames,
     /// Whether the command has `--json`.
     pub(crate) json: bool,
 }
@@ -369,16 +380,17 @@ where
     A: Into<OsString> + Clone,
 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    let parse = |grammar| match_arguments(grammar, &arguments);
-    let mut matches = parse(build_cli())?;
+    let (mut grammar, mut matches) = match_arguments(build_cli(), &arguments)?;
     let profile = innermost_flag_value::<String>(&matches, "profile");
     // An invalid profile is reported when the command creates its client.
-    if let Some(namespace) = profile
+    let default_namespace = profile
         .as_ref()
         .and_then(|name| profile::read(name).ok()?.remove(NAMESPACE_ENV_VAR))
-    {
-        matches = parse(with_default_namespace(build_cli(), namespace.leak()))?;
+        .map(|namespace| &*namespace.leak());
+    if let Some(namespace) = default_namespace {
+        (grammar, matches) = match_arguments(with_default_namespace(build_cli(), namespace), &arguments)?;
     }
+    let names = GivenNames::find(&grammar, &matches, arguments, default_namespace);
     let arguments = Arguments::from_arg_matches(&matches).map_err(ArgumentsError::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
         let value = innermost_flag_value(&matches, setting.name)?;
@@ -424,6 +436,7 @@ where
         action,
         loaded,
         selection,
+        names,
         json,
     })
 }
@@ -442,7 +455,11 @@ fn ignore_empty_variables(command: clap::Command) -> clap::Command {
         .mut_subcommands(ignore_empty_variables)
 }
 
-fn match_arguments(mut grammar: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, ArgumentsError> {
+/// Also returns the grammar, in which the selected command is now complete.
+fn match_arguments(
+    mut grammar: clap::Command,
+    arguments: &[OsString],
+) -> Result<(clap::Command, ArgMatches), ArgumentsError> {
     // The short help only replaces the top-level help, not the help of subcommands.
     if arguments.iter().any(|argument| argument == "-h") {
         let help = summary::short_help(&grammar);
@@ -454,9 +471,8 @@ fn match_arguments(mut grammar: clap::Command, arguments: &[OsString]) -> Result
     if std::env::vars_os().any(is_empty) {
         grammar = ignore_empty_variables(grammar);
     }
-    grammar
-        .try_get_matches_from(arguments)
-        .map_err(ArgumentsError::CommandLine)
+    let matches = grammar.try_get_matches_from_mut(arguments);
+    Ok((grammar, matches.map_err(ArgumentsError::CommandLine)?))
 }
 
 /// Lets a command run beside the `.env` of another program, unless the unreadable part could select its server.
@@ -522,6 +538,7 @@ fn load_dev_settings(
         action,
         loaded,
         selection: ServerSelection::default(),
+        names: GivenNames::default(),
         json: false,
     })
 }

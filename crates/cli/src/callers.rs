@@ -6,7 +6,7 @@ use http::Method;
 use crate::output::{parse_response, text_or_dash, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::services::{CallersJson, DependenciesJson, ServiceOutageJson};
-use domain::model::format_date_time;
+use domain::model::{NamespaceId, format_date_time};
 
 /// Shows the callers of a service, the services that its instances call, and the configs that they read.
 pub(super) async fn show_callers(
@@ -26,7 +26,9 @@ pub(super) async fn show_callers(
         .await?;
     let dependencies: DependenciesJson = parse_response(&found)?;
     let mut rows = Vec::from_iter(dependencies.callers.into_iter().map(caller_row));
+    let mut namespaces = vec![None; rows.len()];
     for called in dependencies.called {
+        namespaces.push(Some(called.key.namespace_id.clone()));
         rows.push([
             "calls".to_owned(),
             called.key.name,
@@ -35,6 +37,7 @@ pub(super) async fn show_callers(
         ]);
     }
     for config in dependencies.configs {
+        namespaces.push(Some(config.namespace_id.clone()));
         rows.push([
             "reads".to_owned(),
             config.data_id,
@@ -54,12 +57,8 @@ pub(super) async fn show_callers(
             warn(reason);
         }
     }
-    Ok(Output::table(
-        context.json,
-        &found,
-        ["WHAT", "NAME", "COUNT", "WHERE"],
-        &rows,
-    ))
+    let output = Output::table(context.json, &found, ["WHAT", "NAME", "COUNT", "WHERE"], &rows);
+    context.with_namespace_names(output, namespaces).await
 }
 
 /// Returns the table row for one group of callers.
@@ -77,18 +76,27 @@ fn caller_row(callers: CallersJson) -> [String; 4] {
 }
 
 /// Shows services that have lost their last instance during the last day.
-pub(super) async fn show_unavailable_services(mut context: Context) -> CommandResult {
-    let found = context
+pub(super) async fn show_unavailable_services(
+    mut context: Context,
+    namespace: Option<&str>,
+) -> CommandResult {
+    let all = context
         .client
         .request_extension(Method::GET, "/v3/console/rnacos/services/lost", &[])
         .await?;
-    let outages: Vec<ServiceOutageJson> = parse_response(&found)?;
-    let rows = Vec::from_iter(outages.into_iter().map(outage_row));
+    let mut outages: Vec<ServiceOutageJson> = parse_response(&all)?;
+    if let Some(wanted) = namespace.map(NamespaceId::new) {
+        outages.retain(|outage| NamespaceId::new(&outage.lost.key.namespace_id) == wanted);
+    }
+
+    let rows = Vec::from_iter(outages.iter().map(outage_row));
     let head = ["LOST (UTC)", "SERVICE", "CALLERS", "WHERE", "NOW"];
-    Ok(Output::table(context.json, &found, head, &rows))
+    let output = Output::table(context.json, &outages, head, &rows);
+    let namespaces = outages.iter().map(|outage| [&outage.lost.key.namespace_id]);
+    context.with_namespace_names(output, namespaces).await
 }
 
-fn outage_row(outage: ServiceOutageJson) -> [String; 5] {
+fn outage_row(outage: &ServiceOutageJson) -> [String; 5] {
     let ending = if outage.is_dismissed == Some(true) {
         "dismissed"
     } else {
@@ -98,10 +106,10 @@ fn outage_row(outage: ServiceOutageJson) -> [String; 5] {
         || "still lost".to_owned(),
         |end_ms| format!("{ending} {}", format_date_time(end_ms)),
     );
-    let lost = outage.lost;
+    let lost = &outage.lost;
     [
         format_date_time(lost.at_ms),
-        lost.key.name,
+        lost.key.name.clone(),
         lost.subscribers.to_string(),
         format!("{}/{}", lost.key.namespace_id, lost.key.group_name),
         state,

@@ -9,7 +9,7 @@ use crate::output::{format_count, parse_response, warn};
 use crate::{CommandResult, Context, Output};
 use client::Reason;
 use domain::api::audit::{ActivityPage, AuditLogRow, AuditPage};
-use domain::model::format_date_time;
+use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::settings::Settings;
 
@@ -20,12 +20,17 @@ const ACTIVITY_API_PATH: &str = "/v3/console/rnacos/activity";
 
 /// Shows who changed what.
 pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> CommandResult {
-    let mut context = Context::read_only(&command.server, settings)?;
+    let namespace = command.namespace.as_deref();
+    let mut context = Context::read_only(&command.server, settings)?
+        .check_namespaces(namespace.as_slice())
+        .await?;
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
     let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
     let mut items = Vec::new();
     let mut cursor = String::new();
-    let mut path = AUDIT_API_PATH;
+    // Only the activity feed can filter by namespace.
+    let mut path = namespace.map_or(AUDIT_API_PATH, |_| ACTIVITY_API_PATH);
+    let namespace = namespace.map(|id| NamespaceId::new(id).as_public_str().to_owned());
     loop {
         let params = [
             ("fromMs", from_ms.as_str()),
@@ -33,6 +38,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             ("user", command.by.as_str()),
             ("pageSize", "1000"),
             ("below", &cursor),
+            ("namespaceId", namespace.as_deref().unwrap_or_default()),
         ];
         let response = match context.client.request_extension(Method::GET, path, &params).await {
             Err(error) if path == AUDIT_API_PATH && error.reason() == Some(Reason::PermissionDenied) => {
@@ -81,10 +87,12 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             record.target,
         ]);
     }
-    Ok(Output::table(
+    let output = Output::table(
         context.json,
         &items,
         ["WHEN (UTC)", "WHO", "WHAT", "TO WHAT"],
         &rows,
-    ))
+    );
+    let namespaces = items.iter().map(|item| item["subject"]["namespaceId"].as_str());
+    context.with_namespace_names(output, namespaces).await
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
 
+use parking_lot::Mutex;
+
 use crate::arguments::server::ConnectionArgs;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::warn;
@@ -12,6 +14,9 @@ use crate::{Failure, profile, users};
 use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
+
+/// The client that has resolved the names of namespaces. The command continues with its login and its node.
+static KEPT_CLIENT: Mutex<Option<Client>> = Mutex::new(None);
 
 /// Context of a command: the API client and the output format.
 pub(crate) struct Context {
@@ -86,13 +91,19 @@ impl Context {
         let transport = Transport::new(&url, login, &files)?
             .with_grpc_port(grpc_port)
             .with_read_consistency(reads);
+        let transport = transport.with_warning_handler(|warnings| warnings.lines().for_each(warn));
         Ok(Context {
-            client: Client::new(transport.with_warning_handler(|warnings| warnings.lines().for_each(warn))),
+            client: take_kept_client(reads)?.unwrap_or_else(|| Client::new(transport)),
             json: server.json,
             offers_undo: true,
             forces_namespace: server.force_namespace,
             is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
         })
+    }
+
+    /// Passes the client on to the next context of this process.
+    pub(crate) fn keep_client(self) {
+        *KEPT_CLIENT.lock() = Some(self.client);
     }
 
     /// Checks that the namespaces of a command exist; see [`crate::typo_hints::check_namespace`].
@@ -127,6 +138,22 @@ impl Context {
         }
         confirm(shown, ConfirmationSource::Terminal)
     }
+}
+
+fn take_kept_client(reads: ReadConsistency) -> Result<Option<Client>, Failure> {
+    let Some(mut client) = KEPT_CLIENT.lock().take() else {
+        return Ok(None);
+    };
+    if reads == ReadConsistency::Linearizable {
+        if client.read_consistency() == ReadConsistency::Local {
+            return Err(Failure::Failed(
+                "nothing was changed: the node has no leader to confirm its list of namespaces; try again"
+                    .to_owned(),
+            ));
+        }
+        client.set_read_consistency(reads);
+    }
+    Ok(Some(client))
 }
 
 /// Returns the value of a flag or environment variable, falling back to the profile.

@@ -49,7 +49,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
     };
     let or_empty = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
-        ConfigCommand::Get { name, server } => get(read_only(server).await?, name).await,
+        ConfigCommand::Get { name, gray, server } => match gray {
+            Some(gray_name) => gray::get(read_only(server).await?, name, gray_name.as_deref()).await,
+            None => get(read_only(server).await?, name).await,
+        },
         ConfigCommand::Gray(command) => Box::pin(gray::run(command, settings)).await,
         ConfigCommand::Put(command) if command.target != GrayTarget::default() => {
             Box::pin(gray::put(open(&command.server).await?, command.clone())).await
@@ -75,9 +78,13 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 write::propose_file(open(server).await?, name, file, change_options).await
             }
         }
-        ConfigCommand::Proposals { number, server } => match number {
+        ConfigCommand::Proposals {
+            number,
+            namespace,
+            server,
+        } => match number {
             Some(number) => proposals::show(read_only(server).await?, *number).await,
-            None => proposals::list(read_only(server).await?).await,
+            None => proposals::list(read_only(server).await?, namespace.as_deref()).await,
         },
         ConfigCommand::Approve {
             number,
@@ -256,8 +263,10 @@ async fn search(mut context: Context, text: &str, namespace: &str) -> CommandRes
     let path = "/v3/console/rnacos/configs";
     let items = context.client.fetch_all_extension_pages(path, &params).await?;
     let mut rows = Vec::new();
+    let mut namespaces = Vec::new();
     for item in &items {
         let hit: FoundConfigJson<'_> = parse_response(item)?;
+        namespaces.push([hit.key.namespace_id.to_string()]);
         let config_name = format!(
             "{}/{}/{}",
             hit.key.namespace_id, hit.key.group_name, hit.key.data_id
@@ -269,6 +278,7 @@ async fn search(mut context: Context, text: &str, namespace: &str) -> CommandRes
     }
 
     let output = Output::table(context.json, &items, ["CONFIG", "LINE", "TEXT"], &rows);
+    let output = context.with_namespace_names(output, namespaces).await?;
     Ok(output
         .with_stderr_message(items.is_empty().then(|| format!("no config contains {text:?}")))
         .with_failure_exit_code(items.is_empty()))

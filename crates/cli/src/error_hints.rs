@@ -21,7 +21,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
         Some(Reason::NoAdministrator) => {
             "; to run the command without a login, run it on a node's host without --url"
         }
-        Some(Reason::PermissionDenied) => "; the user or token does not have the required permission",
+        Some(Reason::PermissionDenied) => "; ask an administrator for the permission",
         Some(Reason::VersionExists) => "; set a new version in the file",
         Some(Reason::CertificateRequired) => {
             "; the server requires a client certificate: specify one with --cert-file and --key-file"

@@ -27,6 +27,7 @@ mod last_synced;
 mod limit;
 mod machine;
 mod namespace;
+mod namespace_names;
 mod output;
 mod profile;
 mod progress;
@@ -36,14 +37,17 @@ mod secret;
 mod server_selection;
 mod service;
 mod standard_streams;
+mod token;
 mod typo_hints;
 mod users;
 mod watch;
 mod webhook;
+mod whoami;
 
 use std::path::Path;
 use std::process::ExitCode;
 
+use self::arguments::names::GivenNames;
 use self::arguments::secret::SecretCommand;
 pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, ArgumentsError, Command};
@@ -91,6 +95,7 @@ pub fn start() -> StartupAction {
             command,
             loaded.settings,
             &invocation.selection,
+            &invocation.names,
             invocation.json,
         )),
     }
@@ -160,7 +165,13 @@ impl Failure {
 
 type CommandResult = Result<Output, Failure>;
 
-fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection, json: bool) -> ExitCode {
+fn run(
+    mut command: Command,
+    mut settings: Settings,
+    selection: &ServerSelection,
+    names: &GivenNames,
+    json: bool,
+) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return report_failure(error),
@@ -179,6 +190,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
     let is_streamed = standard_streams::writes_data(&mut command);
     let selected = resolve_target_server(&mut command, &mut settings, selection);
     let result = selected.and_then(|()| {
+        let command = runtime.block_on(namespace_names::resolve_names(command, names, &settings))?;
         standard_streams::run(command, |it| runtime.block_on(execute(it, &settings, selection)))
     });
     // Does not wait for blocking tasks, such as the resolution of a host name.
@@ -198,6 +210,10 @@ fn resolve_target_server(
             if selection.url.is_none() && selection.profile.is_none() =>
         {
             selection.select_directory(settings)?
+        }
+        Command::User(_) | Command::Role(_) | Command::Permission(_) => {
+            selection.warn_if_profile_replaces_url();
+            selection.select_server(settings)?;
         }
         Command::Recover(_) => selection.warn_if_url_ignored(&directory),
         Command::Restore(restore) if restore.configs_of.is_none() => {
@@ -261,6 +277,8 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::User(command) => Box::pin(users::run_user_command(command, settings)).await,
         Command::Role(command) => Box::pin(users::run_role_command(command, settings)).await,
         Command::Permission(command) => Box::pin(users::run_permission_command(command, settings)).await,
+        Command::Token(command) => token::run(&command, settings).await,
+        Command::Whoami(server) => whoami::run(&server, settings).await,
         Command::Cluster(command) => cluster::run(&command, settings).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(completions_and_man::completions(shell)),

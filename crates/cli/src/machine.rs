@@ -21,7 +21,11 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             } else {
                 absent_instances_note(address, &found)
             };
-            Ok(Output::table(context.json, &found, head, &rows)
+            let output = Output::table(context.json, &found, head, &rows);
+            let namespaces = found.iter().map(|instance| instance.service.split('/').next());
+            Ok(context
+                .with_namespace_names(output, namespaces)
+                .await?
                 .with_stderr_message(note)
                 .with_failure_exit_code(has_no_instance))
         }

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
 use crate::error_hints::replace_propose_hint;
-use crate::output::{format_count, parse_response, warn};
+use crate::output::{format_count, parse_response};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::proposals::{ApprovalRulesView, SavedProposalJson};
 use domain::proposal::{AI_GROUPS, Rule, RulesPreview};
@@ -29,12 +29,8 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            let all = context.client.namespaces().await.unwrap_or_default();
-            if let Some(other) = all.iter().find(|it| it.name == *id && it.id != *id) {
-                warn(format_args!(
-                    "{id} is also the display name of namespace {}",
-                    other.id
-                ));
+            if !context.forces_namespace {
+                check_id_is_no_name(&mut context, id).await?;
             }
             context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
@@ -64,6 +60,19 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             None => show_approval_rules(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Rm { id, server } => remove(writer(server, id).await?, id).await,
+    }
+}
+
+/// Rejects a new ID that is the name of a namespace, because it would redirect every command that uses this name.
+async fn check_id_is_no_name(context: &mut Context, id: &str) -> Result<(), Failure> {
+    let all = context.client.namespaces().await?;
+    let is_taken = all.iter().any(|it| it.id == id.trim());
+    match all.iter().find(|it| it.name == id.trim()) {
+        Some(other) if !is_taken => Err(Failure::Failed(format!(
+            "{id} is the name of namespace {}; choose another ID, or add --force-namespace",
+            other.id
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -140,6 +140,19 @@ impl Output {
         output.with_stderr_message(rows.is_empty().then(|| "no entries found".to_owned()))
     }
 
+    /// Appends a column to a table in text form.
+    pub(crate) fn with_column(self, head: &str, cells: impl Iterator<Item = String>) -> Output {
+        let table = String::from_utf8_lossy(&self.text);
+        let mut lines = table.lines();
+        let old_head = lines.next().unwrap_or_default();
+        let rows = Vec::from_iter(lines.zip(cells));
+        let text = format_table([old_head, head], &rows, |(line, cell)| [*line, cell.as_str()]);
+        Output {
+            text: text.into(),
+            ..self
+        }
+    }
+
     /// Sets the explanatory message that is printed to standard error.
     pub(crate) fn with_stderr_message(self, note: Option<String>) -> Output {
         Output { note, ..self }

@@ -122,6 +122,13 @@ impl ServerSelection {
         }
     }
 
+    /// Warns if a command that ignores `RNACOS_URL` uses a profile, whose URL that variable overrides in other commands.
+    pub(crate) fn warn_if_profile_replaces_url(&self) {
+        if self.url.is_none() && contains_any_key(&self.environment, &["RNACOS_URL"]) {
+            warn("RNACOS_URL is ignored: this command uses the URL of the profile");
+        }
+    }
+
     /// Checks that the port settings select the same node as the data directory, for a command that reaches the node
     /// through that directory.
     ///

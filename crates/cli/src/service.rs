@@ -40,8 +40,12 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             existence,
             server,
         } => callers::show_callers(read(server).await?, service_key(name), existence.must_exist).await,
-        ServiceCommand::Lost { drop: true, server } => remove_retained_instances(open(server).await?).await,
-        ServiceCommand::Lost { server, .. } => callers::show_unavailable_services(read(server).await?).await,
+        ServiceCommand::Lost {
+            drop: true, server, ..
+        } => remove_retained_instances(open(server).await?).await,
+        ServiceCommand::Lost { server, .. } => {
+            callers::show_unavailable_services(read(server).await?, namespace).await
+        }
         ServiceCommand::Watch { name, count, server } => {
             watch::watch_service(read(server).await?, service_key(name), *count).await
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::Failure;
 use crate::output::warn;
-use client::{Client, ClientError, ResourceKey};
+use client::{Client, ClientError, ReadConsistency, ResourceKey};
 use domain::model::{UnknownNamespace, nearest_name};
 
 /// Maximum number of groups listed in a hint.
@@ -14,7 +14,8 @@ const HINT_GROUPS_MAX: usize = 5;
 /// Warns if a namespace does not exist.
 ///
 /// # Errors
-/// The ID is the display name of a namespace and nothing is stored under it, or the server does not respond.
+/// The ID is the display name of a namespace, unless something is stored under it and the command only reads. Also if the
+/// server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
     check_namespace_id(client, id, false).await
 }
@@ -47,13 +48,23 @@ async fn check_namespace_id(client: &mut Client, id: &str, is_created: bool) -> 
             "{unknown}, or add --force-namespace to use {id} as an ID"
         )));
     }
+    // One application with the name in its settings must not redirect the writes of a pipeline.
+    if let Some(named) = unknown.suggestion.as_ref().filter(|_| unknown.is_display_name)
+        && client.read_consistency() == ReadConsistency::Linearizable
+    {
+        return Err(Failure::Failed(format!(
+            "{id} is the name of namespace {named}, but clients also use it as an ID; use {named}, or add \
+             --force-namespace to use {id} as an ID"
+        )));
+    }
     if !is_created || unknown.suggestion.is_some() {
         warn(unknown);
     }
     Ok(())
 }
 
-async fn namespace_has_data(client: &mut Client, id: &str) -> bool {
+/// Whether the user can see any config, service, prompt or skill under this namespace ID.
+pub(crate) async fn namespace_has_data(client: &mut Client, id: &str) -> bool {
     // Prompts and skills are not included in the config and service counts, so check them separately.
     for kind in domain::ai::prompts_and_skills::Kind::ALL {
         if client

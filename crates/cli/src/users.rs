@@ -1,6 +1,6 @@
 //! `rnacos user`, `rnacos role` and `rnacos permission`: manage users and their permissions, and reset a lost
 //! administrator password. These commands use the data directory of a running node (see `local_command`), unless a flag
-//! names a server.
+//! or a profile names a server.
 
 mod remote;
 
@@ -37,7 +37,10 @@ pub(crate) async fn run_user_command(
             let must_be_strong = settings.access.strong_passwords && !is_remote(&server);
             read_or_generate_password(password_stdin, must_be_strong).map_err(Failure::Failed)?
         }
-        UserCommand::Delete { .. } | UserCommand::List => NewPassword::default(),
+        UserCommand::Delete { .. }
+        | UserCommand::Lock { .. }
+        | UserCommand::Unlock { .. }
+        | UserCommand::List => NewPassword::default(),
     };
     let stored = match &command {
         UserCommand::ResetPassword { user, .. } if !is_remote(&server) && !password.is_generated => {
@@ -55,6 +58,8 @@ pub(crate) async fn run_user_command(
         } => LocalCommand::ChangePassword { user, hash },
         UserCommand::ResetPassword { user, .. } => LocalCommand::ResetPassword { user, hash },
         UserCommand::Delete { user } => LocalCommand::DeleteUser { user },
+        UserCommand::Lock { user } => LocalCommand::LockUser { user, locked: true },
+        UserCommand::Unlock { user } => LocalCommand::LockUser { user, locked: false },
         UserCommand::List => LocalCommand::Users,
     };
     run(&request, password, &server, settings, false).await

@@ -55,6 +55,10 @@ pub struct Listener {
     /// MD5 of the client's version.
     #[serde(skip_serializing)]
     pub md5: String,
+    /// The user or API token of the client; empty if it has none, or if the server does not return it.
+    pub user: String,
+    /// Services that the client provides, as `NAMESPACE/GROUP/NAME`.
+    pub services: Vec<String>,
 }
 
 impl From<ClusterDeliveryStatus> for Listeners {
@@ -82,6 +86,8 @@ impl From<ListeningClient> for Listener {
             is_stable_only: client.is_stable_only,
             is_suspended: client.is_suspended,
             md5: client.md5,
+            user: client.user,
+            services: client.services,
         }
     }
 }
@@ -92,10 +98,27 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn list_config_listeners(&mut self, key: ResourceKey<'_>) -> Result<Listeners> {
+        self.fetch_listeners(key, &[]).await
+    }
+
+    /// Like [`Client::list_config_listeners`], with the services that the clients provide. The server scans its registry
+    /// for them.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn list_config_listeners_with_services(&mut self, key: ResourceKey<'_>) -> Result<Listeners> {
+        self.fetch_listeners(key, &[("withServices", "true")]).await
+    }
+
+    async fn fetch_listeners(&mut self, key: ResourceKey<'_>, options: &[(&str, &str)]) -> Result<Listeners> {
         // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
         let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self
-            .request_extension_if_supported(Method::GET, path, &v3_config_params(key))
+            .request_extension_if_supported(
+                Method::GET,
+                path,
+                &[&v3_config_params(key)[..], options].concat(),
+            )
             .await
         {
             return parse_response::<ClusterDeliveryStatus>(found).map(Listeners::from);

@@ -3,22 +3,8 @@
 use super::auth_server::{PASSWORD, TestServer};
 
 #[test]
-fn display_name_is_rejected_as_namespace_id() {
+fn mistyped_namespace_causes_warning() {
     let server = TestServer::start();
-    server.write("tree/g/a", "1");
-    for command in [
-        "config put a one -n Production",
-        "config ls -n Production",
-        "config push tree --yes -n Production",
-        "config promote public Production --yes",
-        "service register db 10.0.0.1:80 -n Production",
-        "prompt put p one -n Production",
-        "namespace approvals Production 1",
-        "webhook add https://example.test/ --of-namespace Production",
-        "export zip a.zip -n Production",
-    ] {
-        server.run(command).assert_exit(1, "not its ID; use prod");
-    }
     server.run("role add dev nacos").assert_exit(0, "");
     server
         .run("permission grant dev Production:*:* r")
@@ -26,19 +12,6 @@ fn display_name_is_rejected_as_namespace_id() {
     server
         .run("config put a one -n prdo")
         .assert_exit(0, "did you mean prod?");
-    assert_eq!(
-        server
-            .run("config put a one -n Production --force-namespace")
-            .stderr,
-        ""
-    );
-    // The namespace with the mistyped ID now contains a config, so reading it succeeds with a warning.
-    assert_eq!(
-        server
-            .run("config get a -n Production")
-            .assert_exit(0, "use prod"),
-        "value: 1"
-    );
 }
 
 #[test]

@@ -1,10 +1,10 @@
-//! `rnacos user …`, `rnacos role …` and `rnacos permission …`
+//! `rnacos user …`, `rnacos role …`, `rnacos permission …` and `rnacos token …`
 
 use clap::{Arg, Args, Subcommand};
 
 use super::server::ConnectionArgs;
 
-/// A command that uses the data directory of a local node, unless a flag names a server.
+/// A command that uses the data directory of a local node, unless a flag or a profile names a server.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(arg_required_else_help = true, mut_args(adapt_connection_flag))]
 pub(crate) struct AccessCommand<C: Subcommand> {
@@ -14,14 +14,13 @@ pub(crate) struct AccessCommand<C: Subcommand> {
     pub(crate) server: ConnectionArgs,
 }
 
-/// The environment does not select the server: with `RNACOS_URL` set, a password reset must still work without a login.
+/// `RNACOS_URL` does not select the server: with that variable set, a password reset must still work without a login.
 fn adapt_connection_flag(flag: Arg) -> Arg {
     let flag = flag.global(true);
     match flag.get_id().as_str() {
         "url" => flag
             .env(None)
-            .help("URL of the server [default: use the data directory of the node on this machine]"),
-        "profile" => flag.env(None),
+            .help("URL of the server, or of several nodes separated by commas [default: use the data directory of the node on this machine]"),
         "force_namespace" => flag.hide(true),
         _ => flag,
     }
@@ -40,6 +39,18 @@ pub(crate) enum UserCommand {
     },
     /// Delete a user.
     Delete {
+        /// Name of the user.
+        #[arg(id = "USER")]
+        user: String,
+    },
+    /// Lock a user, which ends its logins and prevents new ones.
+    Lock {
+        /// Name of the user.
+        #[arg(id = "USER")]
+        user: String,
+    },
+    /// Unlock a user.
+    Unlock {
         /// Name of the user.
         #[arg(id = "USER")]
         user: String,
@@ -94,6 +105,8 @@ pub(crate) enum RoleCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum PermissionCommand {
     /// Grant a permission to a role.
+    ///
+    /// A user or an API token must already have the role.
     Grant {
         /// Name of the role.
         role: String,
@@ -117,4 +130,36 @@ pub(crate) enum PermissionCommand {
     /// List all permissions and their roles.
     #[command(visible_alias = "ls")]
     List,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
+pub(crate) enum TokenCommand {
+    /// Create an API token, and print only the token to standard output.
+    ///
+    /// The token cannot be shown again.
+    Add {
+        /// Name of the token, which the history and the audit log show.
+        name: String,
+        /// The role whose permissions the token has. If the role is new, grant its permissions afterwards.
+        #[arg(long)]
+        role: String,
+        /// Lifetime of the token in days [default: 90].
+        #[arg(long, value_name = "NUMBER")]
+        days: Option<u32>,
+        #[command(flatten)]
+        server: ConnectionArgs,
+    },
+    /// List all API tokens.
+    Ls {
+        #[command(flatten)]
+        server: ConnectionArgs,
+    },
+    /// Revoke an API token.
+    #[command(visible_alias = "revoke")]
+    Rm {
+        /// Name of the token.
+        name: String,
+        #[command(flatten)]
+        server: ConnectionArgs,
+    },
 }

@@ -11,12 +11,12 @@ use super::server::ConnectionArgs;
 /// The target namespace and server.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct NamespaceTarget {
-    /// ID of the namespace.
+    /// ID or name of the namespace.
     #[arg(
         short,
         long,
         env = "RNACOS_NAMESPACE",
-        value_name = "ID",
+        value_name = "NAMESPACE",
         default_value = "public"
     )]
     pub(crate) namespace: String,

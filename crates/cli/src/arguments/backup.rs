@@ -70,8 +70,8 @@ pub(crate) struct RestoreCommand {
     /// Backup file; `-` for standard input.
     #[arg(value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
-    /// Publish the configs of this namespace to a running server, instead of creating a data directory.
-    #[arg(long, value_name = "NAMESPACE")]
+    /// Publish the configs of the namespace with this ID to a running server, instead of creating a data directory.
+    #[arg(long, value_name = "ID")]
     pub(crate) configs_of: Option<String>,
     /// Restore only configs in this group.
     #[arg(short, long, value_name = "GROUP", requires = "configs_of")]

@@ -13,7 +13,7 @@ use domain::config::Pattern;
 /// The key of a config.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ConfigName {
-    /// Data ID of the config.
+    /// Data ID of the config, or its full name as GROUP/DATA_ID or NAMESPACE/GROUP/DATA_ID.
     pub(crate) data_id: String,
     #[command(flatten)]
     pub(crate) place: NamespacedGroup,
@@ -22,12 +22,12 @@ pub(crate) struct ConfigName {
 /// A group in a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct NamespacedGroup {
-    /// ID of the namespace.
+    /// ID or name of the namespace.
     #[arg(
         short,
         long,
         env = "RNACOS_NAMESPACE",
-        value_name = "ID",
+        value_name = "NAMESPACE",
         default_value = "public"
     )]
     pub(crate) namespace: String,
@@ -42,6 +42,9 @@ pub(crate) enum ConfigCommand {
     Get {
         #[command(flatten)]
         name: ConfigName,
+        /// Print this gray version instead of the stable one. The name can be omitted if the config has only one.
+        #[arg(long, value_name = "NAME", num_args = 0..=1)]
+        gray: Option<Option<String>>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -81,6 +84,9 @@ pub(crate) enum ConfigCommand {
     Proposals {
         /// ID of the proposal to show.
         number: Option<u64>,
+        /// List only the proposals for this namespace.
+        #[arg(short, long, value_name = "NAMESPACE", conflicts_with = "number")]
+        namespace: Option<String>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -174,12 +180,12 @@ pub(crate) enum ConfigCommand {
         /// List only Data IDs that contain this string or match this `*` pattern.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
-        /// ID of the namespace.
+        /// ID or name of the namespace.
         #[arg(
             short,
             long,
             env = "RNACOS_NAMESPACE",
-            value_name = "ID",
+            value_name = "NAMESPACE",
             default_value = "public"
         )]
         namespace: String,
@@ -199,15 +205,15 @@ pub(crate) enum ConfigCommand {
     Search {
         /// String to search for.
         text: String,
-        /// ID of the namespace to search [default: all namespaces].
-        #[arg(short, long, value_name = "ID")]
+        /// ID or name of the namespace to search [default: all namespaces].
+        #[arg(short, long, value_name = "NAMESPACE")]
         namespace: Option<String>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
     /// List the configs that differ between namespaces, such as test and production.
     Compare {
-        /// IDs of the namespaces.
+        /// IDs or names of the namespaces.
         #[arg(required = true, num_args = 2.., value_name = "NAMESPACE")]
         namespaces: Vec<String>,
         /// Compare only configs whose Data ID or group contains this string.
@@ -310,14 +316,13 @@ impl ConfigCommand {
             | Self::Rollback { name, .. } => vec![&name.place.namespace],
             Self::Diff(command) => command.namespace.iter().chain(&command.with).collect(),
             Self::Ls { namespace, .. } => vec![namespace],
-            Self::Search { namespace, .. } | Self::Undo(UndoCommand { namespace, .. }) => {
-                namespace.iter().collect()
-            }
+            Self::Search { namespace, .. }
+            | Self::Proposals { namespace, .. }
+            | Self::Undo(UndoCommand { namespace, .. }) => namespace.iter().collect(),
             Self::Compare { namespaces, .. } => namespaces.iter().collect(),
             Self::Promote(command) => vec![&command.from, &command.to],
             Self::Pull { options, .. } | Self::Push { options, .. } => options.namespace.iter().collect(),
             Self::Gray(_)
-            | Self::Proposals { .. }
             | Self::Approve { .. }
             | Self::Reject { .. }
             | Self::Withdraw { .. }
@@ -357,7 +362,7 @@ pub(crate) struct PutCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DiffCommand {
-    /// A directory of GROUP/DATA_ID files. With a file or --with, the Data ID of a config.
+    /// A directory of GROUP/DATA_ID files. With a file or --with, the Data ID or the full name of a config.
     #[arg(value_name = "DIR_OR_DATA_ID", value_hint = ValueHint::AnyPath)]
     pub(crate) data_id: String,
     /// File to compare the config with; `-` for standard input.
@@ -366,7 +371,7 @@ pub(crate) struct DiffCommand {
     /// Compare with the config of the same name in this namespace.
     #[arg(long, value_name = "NAMESPACE", conflicts_with_all = ["file", "prune", "exclude", "include"])]
     pub(crate) with: Option<String>,
-    /// ID of the namespace. A pulled directory defaults to its own [default: public].
+    /// ID or name of the namespace. A pulled directory defaults to its own [default: public].
     #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
     pub(crate) namespace: Option<String>,
     /// Group of the config, or of the files that are directly in the directory [default: DEFAULT_GROUP].
@@ -401,9 +406,11 @@ impl DiffCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct PromoteCommand {
-    /// ID of the source namespace.
+    /// ID or name of the source namespace.
+    #[arg(value_name = "NAMESPACE")]
     pub(crate) from: String,
-    /// ID of the target namespace.
+    /// ID or name of the target namespace.
+    #[arg(value_name = "NAMESPACE")]
     pub(crate) to: String,
     /// Promote only configs and AI registry entries whose names contain this string or match this `*` pattern.
     /// `mcp/NAME` and `agent/NAME` select one entry, even if applications register it.
@@ -423,8 +430,8 @@ pub(crate) struct PromoteCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct UndoCommand {
-    /// Namespace ID [default: all, with --release].
-    #[arg(required_unless_present = "release")]
+    /// ID or name of the namespace [default: all, with --release].
+    #[arg(value_name = "NAMESPACE", required_unless_present = "release")]
     pub(crate) namespace: Option<String>,
     /// Revert the most recent release that has this message.
     #[arg(short, long, value_name = "TEXT", required_unless_present = "release")]
@@ -444,7 +451,7 @@ pub(crate) struct UndoCommand {
 /// Options of `pull` and `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DirectoryOptions {
-    /// ID of the namespace. A pulled directory defaults to its own [default: public].
+    /// ID or name of the namespace. A pulled directory defaults to its own [default: public].
     #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
     pub(crate) namespace: Option<String>,
     /// With `pull`, delete files that are not in the namespace. With `push`, delete configs that are not in the

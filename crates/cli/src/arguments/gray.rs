@@ -33,8 +33,8 @@ pub(crate) struct GrayTarget {
 pub(crate) enum GrayCommand {
     /// List the running gray releases.
     Ls {
-        /// ID of the namespace [default: all].
-        #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "ID")]
+        /// ID or name of the namespace [default: all].
+        #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
         namespace: Option<String>,
         #[command(flatten)]
         server: ConnectionArgs,

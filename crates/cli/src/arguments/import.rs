@@ -77,12 +77,12 @@ pub(crate) enum ImportCommand {
         /// Zip file to import; `-` for standard input.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
-        /// ID of the target namespace.
+        /// ID or name of the target namespace.
         #[arg(
             short,
             long,
             env = "RNACOS_NAMESPACE",
-            value_name = "ID",
+            value_name = "NAMESPACE",
             default_value = "public"
         )]
         namespace: String,
@@ -102,12 +102,12 @@ pub(crate) enum ExportCommand {
         /// Output file; `-` for standard output.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
-        /// ID of the namespace.
+        /// ID or name of the namespace.
         #[arg(
             short,
             long,
             env = "RNACOS_NAMESPACE",
-            value_name = "ID",
+            value_name = "NAMESPACE",
             default_value = "public"
         )]
         namespace: String,

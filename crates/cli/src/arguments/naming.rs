@@ -24,12 +24,12 @@ pub(crate) enum ServiceCommand {
         /// List only names that contain this string or match this `*` pattern.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
-        /// ID of the namespace.
+        /// ID or name of the namespace.
         #[arg(
             short,
             long,
             env = "RNACOS_NAMESPACE",
-            value_name = "ID",
+            value_name = "NAMESPACE",
             default_value = "public"
         )]
         namespace: String,
@@ -58,6 +58,9 @@ pub(crate) enum ServiceCommand {
         /// their clients.
         #[arg(long)]
         drop: bool,
+        /// List only the services of this namespace.
+        #[arg(short, long, value_name = "NAMESPACE", conflicts_with = "drop")]
+        namespace: Option<String>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -111,7 +114,7 @@ impl ServiceCommand {
             | Self::Watch { name, .. }
             | Self::Register { name, .. }
             | Self::Deregister { name, .. } => Some(&name.place.namespace),
-            Self::Lost { .. } => None,
+            Self::Lost { namespace, .. } => namespace.as_deref(),
         }
     }
 }
@@ -171,7 +174,8 @@ pub(crate) enum NamespaceCommand {
     ///
     /// The syntax check covers JSON, YAML, TOML, XML and properties.
     Syntax {
-        /// ID of the namespace.
+        /// ID or name of the namespace.
+        #[arg(value_name = "NAMESPACE")]
         id: String,
         /// `off`: do not check. `warn`: publish invalid configs with a warning. `refuse`: reject invalid configs.
         #[arg(value_parser = ["off", "warn", "refuse"])]
@@ -186,7 +190,8 @@ pub(crate) enum NamespaceCommand {
     ///
     /// Lowering the number later also requires approval from other users.
     Approvals {
-        /// ID of the namespace.
+        /// ID or name of the namespace.
+        #[arg(value_name = "NAMESPACE")]
         id: String,
         /// Number of approvals required from other users.
         count: Option<u32>,
@@ -203,7 +208,8 @@ pub(crate) enum NamespaceCommand {
     },
     /// Delete a namespace. Its configs and services are kept, and clients can still use them.
     Rm {
-        /// ID of the namespace.
+        /// ID or name of the namespace.
+        #[arg(value_name = "NAMESPACE")]
         id: String,
         #[command(flatten)]
         server: ConnectionArgs,

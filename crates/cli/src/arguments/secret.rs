@@ -21,12 +21,12 @@ pub(crate) enum SecretCommand {
     Set(SecretChange),
     /// List the secrets of a namespace, without their values.
     Ls {
-        /// ID of the namespace.
+        /// ID or name of the namespace.
         #[arg(
             short,
             long,
             env = "RNACOS_NAMESPACE",
-            value_name = "ID",
+            value_name = "NAMESPACE",
             default_value = "public"
         )]
         namespace: String,
@@ -42,12 +42,12 @@ pub(crate) enum SecretCommand {
 pub(crate) struct SecretChange {
     /// Name of the secret: letters, digits, `.`, `_` and `-`.
     pub(crate) name: String,
-    /// ID of the namespace.
+    /// ID or name of the namespace.
     #[arg(
         short,
         long,
         env = "RNACOS_NAMESPACE",
-        value_name = "ID",
+        value_name = "NAMESPACE",
         default_value = "public"
     )]
     pub(crate) namespace: String,

@@ -45,7 +45,7 @@ pub(crate) struct ConnectionArgs {
     /// Private key (PEM) of the client certificate [default: the file with the certificate].
     #[arg(long, env = "RNACOS_KEY_FILE", value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Server")]
     pub(crate) key_file: Option<PathBuf>,
-    /// Use the namespace ID as specified, even if it does not exist or is the display name of a namespace.
+    /// Use the namespace as an ID, even if it does not exist or is the name of another namespace.
     #[arg(long, help_heading = "Server")]
     pub(crate) force_namespace: bool,
     /// Print JSON.

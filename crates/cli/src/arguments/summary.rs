@@ -19,7 +19,10 @@ pub(super) const HELP_COMMAND_GROUPS: [(&str, &[&str]); 6] = [
         ],
     ),
     ("AI registry", &["mcp", "agent", "prompt", "skill"]),
-    ("Access control", &["user", "role", "permission"]),
+    (
+        "Access control",
+        &["user", "role", "permission", "token", "whoami"],
+    ),
     (
         "Operations",
         &[

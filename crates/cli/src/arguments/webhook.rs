@@ -87,7 +87,7 @@ pub(crate) struct WebhookOptions {
     )]
     pub(crate) kinds: Vec<String>,
     /// Exclude events of namespaces other than this one; `*` matches any string.
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "NAMESPACE")]
     pub(crate) of_namespace: Option<String>,
     /// Limit config and service events to this group; `*` matches any string.
     #[arg(long, value_name = "GROUP")]

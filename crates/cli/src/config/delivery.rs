@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{config_key, full_name};
 use crate::arguments::config::ConfigName;
-use crate::output::warn;
+use crate::output::{text_or_dash, warn};
 use crate::progress::{Progress, Unit};
 use crate::typo_hints::missing_config_message;
 use crate::{CommandResult, Context, Output};
@@ -25,7 +25,10 @@ const SUSPENDED_NOTE: &str = " (suspended: see `rnacos clients --refused`)";
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
-    let listeners = context.client.list_config_listeners(config_key(name)).await?;
+    let listeners = context
+        .client
+        .list_config_listeners_with_services(config_key(name))
+        .await?;
     let is_missing = context.client.get_config(config_key(name)).await?.is_none();
     if is_missing {
         warn(missing_config_message(&mut context.client, config_key(name)).await);
@@ -53,7 +56,13 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
         } else {
             &client.gray_name
         };
-        [client.ip.as_str(), connection, version, gray].map(str::to_owned)
+        let user = text_or_dash(&client.user);
+        let services = client
+            .services
+            .iter()
+            .filter_map(|service| service.splitn(3, '/').nth(2));
+        let services = text_or_dash(&Vec::from_iter(services).join(","));
+        [client.ip.as_str(), connection, version, gray, &user, &services].map(str::to_owned)
     };
     let rows: Vec<_> = listeners.clients.iter().map(to_row).collect();
     let note = match listeners.listening {
@@ -63,7 +72,7 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
     let output = Output::table(
         context.json,
         &listeners,
-        ["ADDRESS", "CONNECTION", "VERSION", "GRAY"],
+        ["ADDRESS", "CONNECTION", "VERSION", "GRAY", "USER", "SERVICE"],
         &rows,
     );
     Ok(output

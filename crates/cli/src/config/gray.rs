@@ -1,13 +1,13 @@
-//! `rnacos config gray`, and `rnacos config put` for a gray version. The server plans and checks each step.
+//! `rnacos config gray`, and `rnacos config put` and `get` for a gray version. The server plans and checks each step.
 
 use super::delivery::{self, Delivery};
 use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::write::ChangeOptions;
 use super::{config_key, full_name, get_existing_config, unified_diff};
-use crate::arguments::config::PutCommand;
+use crate::arguments::config::{ConfigName, PutCommand};
 use crate::arguments::gray::{GrayCommand, GrayStepArgs};
-use crate::output::warn;
+use crate::output::{sanitize_line, warn};
 use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{ClientError, GrayStepResult, ReleaseOptions, RunningGrayRelease};
@@ -71,7 +71,42 @@ async fn list(mut context: Context, namespace: &str) -> CommandResult {
         "LISTENERS",
     ];
     let note = rows.is_empty().then(|| "no gray releases are running".to_owned());
-    Ok(Output::table(context.json, &releases, header, &rows).with_stderr_message(note))
+    let output = Output::table(context.json, &releases, header, &rows).with_stderr_message(note);
+    let namespaces = releases.iter().map(|release| [&release.namespace_id]);
+    context.with_namespace_names(output, namespaces).await
+}
+
+/// Prints a gray version. Without `gray_name`, the config must have exactly one.
+pub(super) async fn get(mut context: Context, name: &ConfigName, gray_name: Option<&str>) -> CommandResult {
+    let versions = context.client.list_gray_versions(config_key(name)).await?;
+    let matching = Vec::from_iter(
+        versions
+            .iter()
+            .filter(|it| gray_name.is_none_or(|wanted| it.name == wanted)),
+    );
+    let [version] = matching[..] else {
+        let config = full_name(name);
+        if versions.is_empty() {
+            get_existing_config(&mut context, name).await?;
+            return Err(Failure::Failed(format!("{config} has no gray version")));
+        }
+        let problem = match gray_name {
+            Some(wanted) => format!("has no gray version {wanted}"),
+            None => "has several gray versions".to_owned(),
+        };
+        let names = Vec::from_iter(versions.iter().map(|it| it.name.as_str())).join(", ");
+        return Err(Failure::Failed(format!(
+            "{config} {problem}; select one with --gray: {}",
+            sanitize_line(&names)
+        )));
+    };
+
+    if !context.json {
+        return Ok(Output::text(version.config.content.clone()));
+    }
+    let mut json = serde_json::json!(version.config);
+    json["grayName"] = version.name.as_str().into();
+    Ok(Output::json(&json))
 }
 
 pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandResult {

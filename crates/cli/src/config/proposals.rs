@@ -2,7 +2,7 @@
 
 mod review;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, IsTerminal as _};
 
 use http::Method;
@@ -124,48 +124,82 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(ListedProposa
     Ok((parse_response(&json)?, json))
 }
 
-pub(super) async fn list(mut context: Context) -> CommandResult {
-    let response = context
+/// The IDs of the namespaces that a proposal changes.
+fn namespaces_of(proposal: &Proposal) -> BTreeSet<String> {
+    let of_configs = proposal.configs.iter().map(|config| &config.namespace_id);
+    let of_rules = proposal.rules.iter().map(|rules| &rules.namespace_id);
+    let of_rotation = proposal.rotation.iter().map(|rotation| &rotation.namespace_id);
+    let ids = of_configs.chain(of_rules).chain(of_rotation);
+    ids.map(|id| NamespaceId::new(id).as_public_str().to_owned())
+        .collect()
+}
+
+pub(super) async fn list(mut context: Context, namespace: Option<&str>) -> CommandResult {
+    let all = context
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let mut proposals: Vec<ListedProposal> = parse_response(&response)?;
+    let wanted = namespace.map(NamespaceId::new);
+    let mut response = Vec::new();
+    let mut proposals = Vec::new();
+    for json in parse_response::<Vec<Value>>(&all)? {
+        let listed: ListedProposal = parse_response(&json)?;
+        let namespaces = namespaces_of(&listed.shown.proposal);
+        if wanted
+            .as_ref()
+            .is_none_or(|id| namespaces.contains(id.as_public_str()))
+        {
+            response.push(json);
+            proposals.push(listed);
+        }
+    }
     proposals.retain(|listed| listed.shown.proposal.phase == ProposalStatus::Open);
-    let rows = proposals.into_iter().map(|listed| {
-        let view = listed.shown;
-        let proposal = view.proposal;
-        let configs = Vec::from_iter(proposal.configs.into_iter().map(|config| config.data_id));
-        let mut state = if view.is_outdated {
-            "outdated".to_owned()
-        } else {
-            format!("approvals: {} of {}", view.given, view.needed)
-        };
-        if let Some(schedule) = proposal.schedule {
-            state = format!(
-                "{state}, scheduled for {} UTC",
-                format_date_time(schedule.time.at_ms)
-            );
-        }
-        if let Some(reason) = listed.schedule_warning {
-            warn(format!("proposal {}: {reason}", proposal.id));
-        }
-        if !proposal.error.is_empty() {
-            warn(format!(
-                "proposal {} was not published on schedule: {}",
-                proposal.id, proposal.error
-            ));
-        }
-        [
-            proposal.id.to_string(),
-            proposal.author,
-            configs.join(", "),
-            state,
-            proposal.reason,
-        ]
-    });
+
+    let namespaces = Vec::from_iter(
+        proposals
+            .iter()
+            .map(|listed| namespaces_of(&listed.shown.proposal)),
+    );
+    let rows = proposals
+        .into_iter()
+        .zip(&namespaces)
+        .map(|(listed, namespaces)| {
+            let view = listed.shown;
+            let proposal = view.proposal;
+            let configs = Vec::from_iter(proposal.configs.into_iter().map(|config| config.data_id));
+            let mut state = if view.is_outdated {
+                "outdated".to_owned()
+            } else {
+                format!("approvals: {} of {}", view.given, view.needed)
+            };
+            if let Some(schedule) = proposal.schedule {
+                state = format!(
+                    "{state}, scheduled for {} UTC",
+                    format_date_time(schedule.time.at_ms)
+                );
+            }
+            if let Some(reason) = listed.schedule_warning {
+                warn(format!("proposal {}: {reason}", proposal.id));
+            }
+            if !proposal.error.is_empty() {
+                warn(format!(
+                    "proposal {} was not published on schedule: {}",
+                    proposal.id, proposal.error
+                ));
+            }
+            [
+                proposal.id.to_string(),
+                proposal.author,
+                configs.join(", "),
+                state,
+                proposal.reason,
+                Vec::from_iter(namespaces.iter().map(String::as_str)).join(","),
+            ]
+        });
     let rows: Vec<_> = rows.collect();
-    let header = ["NUMBER", "WHO", "CONFIGS", "STATE", "WHY"];
-    Ok(Output::table(context.json, &response, header, &rows))
+    let header = ["NUMBER", "WHO", "CONFIGS", "STATE", "WHY", "NAMESPACE"];
+    let output = Output::table(context.json, &response, header, &rows);
+    context.with_namespace_names(output, namespaces).await
 }
 
 /// Approves a proposal if it is still at the revision that the user reviewed.

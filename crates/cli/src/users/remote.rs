@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::NewPassword;
 use crate::arguments::server::ConnectionArgs;
+use crate::token::TOKENS_API_PATH;
 use crate::{Context, Failure};
 use client::{Client, ClientError};
 use domain::access::{ADMINISTRATOR_ROLE, normalize_pattern};
@@ -18,6 +19,7 @@ const USERS_PATH: &str = "/v3/auth/user";
 const ROLES_PATH: &str = "/v3/auth/role";
 const PERMISSIONS_PATH: &str = "/v3/auth/permission";
 const ADMINISTRATORS_PATH: &str = "/v3/console/rnacos/access/administrators";
+const LOCK_PATH: &str = "/v3/console/rnacos/access/users/lock";
 const PAGE_SIZE: &str = "500";
 
 /// Method, path and parameters.
@@ -35,7 +37,9 @@ pub(super) async fn execute(
     };
     let mut context = Context::open(server, settings)?;
     let missing = check_existence(command, &mut context.client).await?;
-    if let (LocalCommand::DeleteUser { .. }, Some(missing)) = (command, &missing) {
+    if let (LocalCommand::DeleteUser { .. } | LocalCommand::LockUser { .. }, Some(missing)) =
+        (command, &missing)
+    {
         return Ok(LocalResponse::Refused(missing.clone()));
     }
     let done = command.success_message();
@@ -86,6 +90,14 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
             ],
         ),
         LocalCommand::DeleteUser { user } => (Method::DELETE, USERS_PATH, vec![("username", user)]),
+        LocalCommand::LockUser { user, locked } => {
+            let locked = if *locked { "true" } else { "false" };
+            (
+                Method::PUT,
+                LOCK_PATH,
+                vec![("username", user), ("locked", locked)],
+            )
+        }
         LocalCommand::Bind { role, user } if role == ADMINISTRATOR_ROLE => {
             (Method::POST, ADMINISTRATORS_PATH, vec![("username", user)])
         }
@@ -123,10 +135,12 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
 /// reports as a plain success.
 async fn check_existence(command: &LocalCommand, client: &mut Client) -> client::Result<Option<String>> {
     let exists = match command {
-        LocalCommand::DeleteUser { user } => {
+        LocalCommand::DeleteUser { user } | LocalCommand::LockUser { user, .. } => {
             return Ok((!users(client).await?.contains(user)).then(|| format!("user {user} not found")));
         }
-        LocalCommand::Unbind { role, user: None } => role_exists(client, role).await?,
+        LocalCommand::Unbind { role, user: None } => {
+            role_exists(client, role).await? || is_role_of_token(client, role).await?
+        }
         LocalCommand::Unbind {
             role,
             user: Some(user),
@@ -199,6 +213,19 @@ async fn list(command: &LocalCommand, client: &mut Client, is_json: bool) -> cli
 async fn role_exists(client: &mut Client, role: &str) -> client::Result<bool> {
     Ok(bindings(client).await?.iter().any(|[it, _]| it == role)
         || permissions(client).await?.iter().any(|[it, ..]| it == role))
+}
+
+async fn is_role_of_token(client: &mut Client, role: &str) -> client::Result<bool> {
+    match client.request_extension(Method::GET, TOKENS_API_PATH, &[]).await {
+        Ok(tokens) => Ok(tokens
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|token| token["role"] == role)),
+        Err(error @ ClientError::Unreachable(_)) => Err(error),
+        // Other products have no API tokens.
+        Err(_) => Ok(false),
+    }
 }
 
 async fn users(client: &mut Client) -> client::Result<Vec<String>> {
