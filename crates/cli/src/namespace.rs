@@ -29,9 +29,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            if !context.forces_namespace {
-                check_id_is_no_name(&mut context, id).await?;
-            }
+            check_id_is_no_name(&mut context, id).await?;
             context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
             context.client.create_namespace(id, name, description).await?;
@@ -64,7 +62,10 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
 }
 
 /// Rejects a new ID that is the name of a namespace, because it would redirect every command that uses this name.
-async fn check_id_is_no_name(context: &mut Context, id: &str) -> Result<(), Failure> {
+pub(crate) async fn check_id_is_no_name(context: &mut Context, id: &str) -> Result<(), Failure> {
+    if context.forces_namespace {
+        return Ok(());
+    }
     let all = context.client.namespaces().await?;
     let is_taken = all.iter().any(|it| it.id == id.trim());
     match all.iter().find(|it| it.name == id.trim()) {

@@ -137,6 +137,20 @@ fn write_never_turns_name_into_id() {
 }
 
 #[test]
+fn pulled_directory_does_not_create_namespace_whose_id_is_name() {
+    let server = TestServer::start();
+    server.run_ok("config put a one -n prod");
+    server.run_ok("config pull pulled -n prod");
+    server.run_ok("config rm a -n prod");
+    server.run_ok("namespace rm prod");
+    server.run_ok(&format!("namespace add {UUID} --name prod"));
+
+    let push = server.run("config push pulled --yes --force");
+    push.assert_exit(1, "prod is the name of namespace");
+    assert_eq!(namespace_ids(&server), ["public", UUID]);
+}
+
+#[test]
 fn lists_filter_by_namespace_and_show_its_name() {
     let server = server_with_uuid();
     let as_admin = format!("--user nacos --password {PASSWORD}");

@@ -51,7 +51,6 @@ Examples:
   rnacos                                 run a single node with its console on port 8848
   rnacos config put app.yaml app.yaml    publish a config from a file
   rnacos cluster status                  show the status of each node
-
 `rnacos COMMAND -h` describes a command, and `rnacos --help` lists all settings.";
 
 /// The first paragraph of a command's help.

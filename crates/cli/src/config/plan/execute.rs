@@ -48,6 +48,9 @@ pub(super) async fn execute_plan(
     let has_writes = plan.write_count() > 0;
     // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
     let is_new_namespace = has_writes && !namespace_exists(&mut context, namespace).await?;
+    if is_new_namespace {
+        crate::namespace::check_id_is_no_name(&mut context, namespace).await?;
+    }
     let mut report = plan.report(namespace, notes, is_new_namespace);
     if !has_writes {
         return Ok(report.output_without_release(&context, is_dry_run));
