@@ -46,8 +46,9 @@ class Connection:
 class Consumer(Connection):
     """An application that names no version."""
 
-    def __init__(self, sdk: Client, node: Node, namespace: str) -> None:
+    def __init__(self, sdk: Client, language: str, node: Node, namespace: str) -> None:
         super().__init__(sdk, node, namespace, "consumer")
+        self.language = language
         # The result of each subscription call, by entry.
         self.subscriptions: dict[str, Any] = {}
 

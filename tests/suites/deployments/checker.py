@@ -111,7 +111,8 @@ class Checker:
             last = parse(entry, notifications[-1])
             if last.value == served.value and last in entry.allowed():
                 return
-            if entry.kind == "agent" and is_cached(served, [parse(entry, one) for one in notifications]):
+            may_miss_return = entry.kind == "agent" and self.consumer.language == "java"
+            if may_miss_return and is_cached(served, [parse(entry, one) for one in notifications]):
                 self.missed_returns += 1
                 return
             if time.monotonic() > deadline:

@@ -55,17 +55,17 @@ class Scenario:
         self.registration_type = "URL" if self.random.random() < 0.2 else "SERVICE"
         # How often a deployment asks to become the latest version. By default, no SDK does.
         self.latest_probability = self.random.choice([0, 0.5, 1])
-        self.consumer_language = self.random.choice(["python", "python", "java"])
+        language = self.random.choice(["python", "python", "java"])
 
         self.test = Environment(self.node, Namespace("test", seed, "198.51.100.1"))
         self.prod = Environment(self.node, Namespace("prod", seed, "203.0.113.1"))
         self.backed_up: tuple[Namespace, Namespace] | None = None
-        self.consumer = Consumer(self.sdk(self.consumer_language), self.node, self.prod.model.id)
+        self.consumer = Consumer(self.sdk(language), language, self.node, self.prod.model.id)
         self.checker = Checker(self.consumer, self.prod.operator, self.test.model.host)
         self.checker.allow(self.prod.model)
 
         style = "as the wrapper does" if self.is_wrapped else "its endpoints"
-        self.log(f"{self.consumer_language} consumer; MCP server registers {style}; {self.registration_type} agent")
+        self.log(f"{language} consumer; MCP server registers {style}; {self.registration_type} agent")
 
     def sdk(self, language: str) -> Client:
         return self.processes.java if language == "java" else self.processes.python
