@@ -3,6 +3,7 @@
 mod access_removal;
 mod accounts;
 mod ai;
+mod ai_copies;
 mod ai_files;
 mod auth_server;
 mod cli_invariants;

@@ -6,6 +6,9 @@
 //! | A1 | A promotion never changes an entry that applications register in the target, unless its pattern names it |
 //! | A2 | A promotion does not deliver withdrawn or replaced content again, and creates no second entry with a name |
 //! | A3 | The plan names each entry that changes, and each one that stays different |
+//! | A6 | A promotion delivers an address of test only if its pattern is `mcp/NAME` or `agent/NAME`, and shows it |
+//! | A7 | No promotion, with any pattern, delivers a version that production has rolled back or taken offline |
+//! | Labels | After a promotion of the prompt, its label does not fall back to a version that never had the label |
 
 mod registry;
 mod subscriber;
@@ -13,12 +16,13 @@ mod subscriber;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use domain::ai::version::compare;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use self::registry::{Entry, PROD, Registry, Served, TEST};
 use self::subscriber::{Sdk, Subscriber};
-use crate::harness::{Verdict, in_virtual_time, pick, run_seeds};
+use crate::harness::{Verdict, pick, run_seeds};
 
 const STEPS: usize = 40;
 
@@ -28,14 +32,10 @@ fn promotion_leaves_production_alone() {
         "promotions beside running applications",
         "promoted changes",
         "withdrawals",
+        "confirmed addresses",
+        "promoted labels",
     ];
     run_seeds(20, &required, simulate);
-}
-
-/// This seed rolls a server back, and then promotes it by name, which rewrites the withdrawn version.
-#[test]
-fn subscribers_return_to_a_withdrawn_version_that_is_promoted() {
-    assert_eq!(in_virtual_time(simulate(838)).violation, None);
 }
 
 struct Run {
@@ -49,6 +49,10 @@ struct Run {
     newest_in_test: BTreeMap<Entry, u32>,
     /// Everything that production has ever served as the latest version.
     ever_served: BTreeSet<(Entry, String)>,
+    /// The versions that production has rolled back or taken offline.
+    withdrawn: BTreeSet<(Entry, String)>,
+    /// The texts that have had the label in test.
+    ever_labelled: BTreeSet<String>,
     /// Makes each address and each text unique.
     next_port: u16,
 }
@@ -62,6 +66,8 @@ async fn simulate(seed: u64) -> Verdict {
         deployed: BTreeSet::new(),
         newest_in_test: BTreeMap::new(),
         ever_served: BTreeSet::new(),
+        withdrawn: BTreeSet::new(),
+        ever_labelled: BTreeSet::new(),
         next_port: 7000,
     };
     for _ in 0..STEPS {
@@ -82,7 +88,7 @@ async fn simulate(seed: u64) -> Verdict {
 impl Run {
     async fn step(&mut self) -> Result<(), String> {
         let entry = pick(&mut self.random, &Entry::ALL);
-        match self.random.random_range(0..20) {
+        match self.random.random_range(0..25) {
             0..7 => {
                 let minor = self.newest_in_test.entry(entry).or_default();
                 *minor += 1;
@@ -92,6 +98,8 @@ impl Run {
             7..11 => self.release_in_production(entry).await,
             11..14 => self.withdraw(entry).await,
             14 => return self.promote(entry.name()).await,
+            15..18 => return self.promote(&entry.qualified_name()).await,
+            18..20 => self.label_prompt().await,
             _ => return self.promote("").await,
         }
         Ok(())
@@ -106,12 +114,27 @@ impl Run {
         self.registry.release(namespace, entry, version, port).await;
     }
 
+    /// Moves the label to the latest version of the prompt in test.
+    async fn label_prompt(&mut self) {
+        let Some(latest) = self.registry.served(TEST, Entry::Prompt).await else {
+            return;
+        };
+        self.verdict.trace.push(format!("test: label {}", latest.version));
+        self.registry.set_label(TEST, &latest.version).await;
+        self.ever_labelled.insert(latest.content);
+    }
+
     /// Deploys a version of test, or releases a hotfix with a new or an existing number.
     async fn release_in_production(&mut self, entry: Entry) {
         let newest = self.newest_in_test.get(&entry).copied().unwrap_or(1);
         let minor = self.random.random_range(newest.saturating_sub(1).max(1)..=newest);
         let patch = pick(&mut self.random, &[0, 0, 1]);
-        self.release(PROD, entry, &format!("1.{minor}.{patch}")).await;
+        let version = format!("1.{minor}.{patch}");
+        // The registry refuses to make a withdrawn version the latest in this way.
+        if entry == Entry::FixedServer && self.withdrawn.contains(&(entry, version.clone())) {
+            return;
+        }
+        self.release(PROD, entry, &version).await;
         if entry.is_application() {
             self.deployed.insert(entry);
         }
@@ -124,6 +147,8 @@ impl Run {
             return;
         };
         versions.retain(|version| *version != latest.version);
+        versions.retain(|version| !self.withdrawn.contains(&(entry, version.clone())));
+        versions.retain(|version| compare(version, &latest.version).is_lt());
         let Some(earlier) = versions.last() else {
             return;
         };
@@ -138,6 +163,7 @@ impl Run {
                 .push(format!("prod: take {entry:?} {} offline", latest.version));
             self.registry.take_offline(entry, &latest.version).await;
         }
+        self.withdrawn.insert((entry, latest.version));
         self.verdict.count("withdrawals");
     }
 
@@ -157,11 +183,14 @@ impl Run {
         }
         for (entry, before) in before {
             let after = self.registry.served(PROD, entry).await;
-            let is_named = pattern == entry.name() && entry != Entry::Prompt;
-            if !is_named {
+            let is_selected = pattern == entry.name() || pattern == entry.qualified_name();
+            if !is_selected || entry == Entry::Prompt {
                 self.check_protection(entry, before.as_ref(), after.as_ref())?;
             }
-            if pattern.is_empty() || pattern == entry.name() {
+            if let Some(delivered) = after.as_ref().filter(|_| before != after) {
+                self.check_delivery(entry, delivered, pattern, &plan).await?;
+            }
+            if pattern.is_empty() || is_selected {
                 self.check_plan(entry, &plan, before != after, after.as_ref())
                     .await?;
             }
@@ -190,6 +219,49 @@ impl Run {
         Ok(())
     }
 
+    /// Checks the version that clients get because of a promotion.
+    async fn check_delivery(
+        &mut self,
+        entry: Entry,
+        delivered: &Served,
+        pattern: &str,
+        plan: &str,
+    ) -> Result<(), String> {
+        if self.withdrawn.contains(&(entry, delivered.version.clone())) {
+            return Err(format!(
+                "A7: the withdrawn {entry:?} is delivered as {delivered:?}"
+            ));
+        }
+
+        match entry {
+            Entry::RegisteredServer => {}
+            Entry::FixedServer | Entry::Agent if pattern != entry.qualified_name() => {
+                return Err(format!(
+                    "A6: {entry:?} is delivered as {delivered:?} without confirmation"
+                ));
+            }
+            // The agent may already run in production.
+            Entry::Agent => {}
+            Entry::FixedServer => {
+                let response = self.registry.query(PROD, entry).await.unwrap_or_default();
+                let address = format!("10.0.0.1:{}", response["directEndpoint"]["port"]);
+                if !plan.contains(&address) {
+                    return Err(format!("A6: the plan does not show {address}"));
+                }
+                self.verdict.count("confirmed addresses");
+            }
+            Entry::Prompt if self.ever_labelled.is_empty() => {}
+            Entry::Prompt => {
+                let labelled = self.registry.labelled_prompt(PROD).await;
+                if let Some(wrong) = labelled.filter(|served| !self.ever_labelled.contains(&served.content)) {
+                    return Err(format!("labels: the label selects {wrong:?}"));
+                }
+                self.verdict.count("promoted labels");
+            }
+        }
+        Ok(())
+    }
+
     async fn check_plan(
         &self,
         entry: Entry,
@@ -198,7 +270,7 @@ impl Run {
         after: Option<&Served>,
     ) -> Result<(), String> {
         let names = |texts: [&str; 2]| {
-            let is_config = |line: &str| line.contains('/') && !line.starts_with("not copied");
+            let is_config = |line: &str| line.split(' ').nth(1).is_some_and(|name| name.contains('/'));
             let mut lines = plan.lines().filter(|line| !is_config(line));
             lines.any(|line| texts.iter().all(|text| line.contains(text)))
         };

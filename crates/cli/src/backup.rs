@@ -1,6 +1,7 @@
 //! `rnacos backup …`.
 
 mod restore;
+mod restore_selection;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

@@ -37,6 +37,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
             Reason::SecretPermissionDenied
             | Reason::ApprovalRequired
             | Reason::FeatureLevel
+            | Reason::NameTaken
             | Reason::ListenersDenied
             | Reason::NoLeader
             | Reason::RemoteUnreachable

@@ -159,8 +159,18 @@ fn source_and_options(
             file,
             namespace,
             decrypt,
+            entries,
             how,
-        } => (ImportOrigin::Zip { file, namespace }, how, Vec::new(), decrypt),
+        } => (
+            ImportOrigin::Zip {
+                file,
+                namespace,
+                entries,
+            },
+            how,
+            Vec::new(),
+            decrypt,
+        ),
     };
     let wanted = ImportFilter::new(namespaces.iter().map(String::as_str), how.without_users);
     Ok((origin, how, wanted.with_decryption(decrypts)))

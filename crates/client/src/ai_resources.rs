@@ -1,6 +1,6 @@
 //! Reads and writes AI prompts and skills through the Nacos 3.2 API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
@@ -13,6 +13,26 @@ use domain::ai::prompt::Prompt;
 use domain::ai::prompts_and_skills::{Kind, LATEST_LABEL, State, parse_tags};
 use domain::ai::{skill, version};
 use domain::model::{Md5, NamespaceId};
+
+/// What operators have recorded about the versions of a prompt or skill.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceMarks {
+    /// Versions by label, without `latest`.
+    pub labels: BTreeMap<Box<str>, Box<str>>,
+    /// For each label that was moved back to a lower version, the version that it had before.
+    pub reverted_labels: BTreeMap<Box<str>, Box<str>>,
+    /// The versions that were rolled back.
+    pub rolled_back: BTreeSet<String>,
+}
+
+/// The versions in the details of a prompt or skill.
+fn version_rows(kind: Kind, details: &Value) -> impl Iterator<Item = &Value> {
+    let field = match kind {
+        Kind::Prompt => "versionDetails",
+        Kind::Skill => "versions",
+    };
+    details[field].as_array().into_iter().flatten()
+}
 
 /// Path of a route for prompts or skills.
 fn resource_route_path(kind: Kind, end: &str) -> String {
@@ -81,21 +101,7 @@ impl Client {
         namespace: &str,
         name: &str,
     ) -> Result<Vec<ExportedAiVersion>> {
-        let (end, field) = match kind {
-            Kind::Prompt => ("/governance", "versionDetails"),
-            Kind::Skill => ("", "versions"),
-        };
-        let about = match self
-            .request_extension(
-                Method::GET,
-                &resource_route_path(kind, end),
-                &resource_identity_params(kind, namespace, name),
-            )
-            .await
-        {
-            Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
-            about => about?,
-        };
+        let about = self.resource_details(kind, namespace, name).await?;
         let labels: BTreeMap<Box<str>, String> =
             serde_json::from_value(about["labels"].clone()).unwrap_or_default();
         let settings = AiResourceSettings {
@@ -104,8 +110,7 @@ impl Client {
             is_public: about["scope"] == "PUBLIC",
             is_disabled: about["enable"] == false,
         };
-        let rows = about[field].as_array().into_iter().flatten();
-        let versions = rows.map(|row| {
+        let versions = version_rows(kind, &about).map(|row| {
             let version = first_field_as_string(row, &["version"]);
             let labels = labels
                 .iter()
@@ -135,6 +140,41 @@ impl Client {
         let mut versions: Vec<_> = versions.collect();
         versions.sort_by(|one, other| version::compare(&one.version, &other.version));
         Ok(versions)
+    }
+
+    /// The labels and rollbacks of a prompt or skill; empty if it does not exist.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn resource_marks(&mut self, kind: Kind, namespace: &str, name: &str) -> Result<ResourceMarks> {
+        let about = self.resource_details(kind, namespace, name).await?;
+        let versions_by_label = |field: &str| -> BTreeMap<Box<str>, Box<str>> {
+            serde_json::from_value(about[field].clone()).unwrap_or_default()
+        };
+        let mut labels = versions_by_label("labels");
+        labels.remove(LATEST_LABEL);
+
+        let rolled_back = version_rows(kind, &about).filter(|row| row["rolledBack"] == true);
+        Ok(ResourceMarks {
+            labels,
+            reverted_labels: versions_by_label("revertedLabels"),
+            rolled_back: rolled_back
+                .map(|row| first_field_as_string(row, &["version"]))
+                .collect(),
+        })
+    }
+
+    /// A prompt or skill with its versions; null if it does not exist.
+    async fn resource_details(&mut self, kind: Kind, namespace: &str, name: &str) -> Result<Value> {
+        let end = if kind == Kind::Prompt { "/governance" } else { "" };
+        let params = resource_identity_params(kind, namespace, name);
+        match self
+            .request_extension(Method::GET, &resource_route_path(kind, end), &params)
+            .await
+        {
+            Err(ClientError::NotFound(_)) => Ok(Value::Null),
+            about => about,
+        }
     }
 
     /// The content of a prompt or skill version, as rnacos stores it.

@@ -44,6 +44,7 @@ use domain::model::REASON_HEADER;
 use serde_json::Value;
 use tokio::time::Instant;
 
+pub use self::ai_resources::ResourceMarks;
 pub use self::attributes::Attributes;
 pub use self::config_change::ConfigChange;
 pub use self::config_lists::ListedConfig;

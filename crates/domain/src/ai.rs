@@ -5,6 +5,7 @@
 //! - [`prompts_and_skills`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
 //! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
 //! - [`copy`]: transfer of a prompt or skill version to another registry.
+//! - [`entries`]: which entry a config belongs to; [`entry_copy`]: which entries may be copied to another namespace.
 //! - [`promotion`]: what the target of a promotion keeps of an MCP server or agent.
 //!
 //! All functions are pure: they use no clock, random numbers or lookups.
@@ -13,6 +14,8 @@ pub mod agent;
 pub mod change;
 pub mod config_ownership;
 pub mod copy;
+pub mod entries;
+pub mod entry_copy;
 pub mod mcp;
 pub mod promotion;
 pub mod prompt;

@@ -23,7 +23,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use manifest::Manifest;
 pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_manifest};
 
-use crate::model::{Attributes, ConfigType};
+use crate::model::{Attributes, ConfigType, NamespaceId};
 
 /// The end of the [`ArchiveError::Manifest`] for an export that has matched no configs.
 pub const EMPTY_MANIFEST: &str = "it lists no configs";
@@ -33,6 +33,9 @@ const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// Entry that lists the configs which the format cannot represent.
 const SKIPPED_CONFIGS_ENTRY: &str = "not-exported.txt";
+
+/// The start of the zip comment that records the namespace of an export. Other registries ignore the comment.
+const NAMESPACE_COMMENT_PREFIX: &str = "rnacos namespace: ";
 
 /// Group, Data ID and attributes of a config, without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,6 +69,15 @@ impl<W: Write> Writer<W> {
             skipped: String::new(),
             with_secrets: String::new(),
         }
+    }
+
+    /// Records the namespace that all configs come from.
+    ///
+    /// # Errors
+    /// The ID is too long for a zip comment.
+    pub fn set_namespace(&mut self, namespace: &NamespaceId) -> io::Result<()> {
+        let comment = format!("{NAMESPACE_COMMENT_PREFIX}{}", namespace.as_public_str());
+        Ok(self.zip.set_comment(comment)?)
     }
 
     /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config that has one is skipped: it could
@@ -192,6 +204,7 @@ pub struct Archive {
     /// Number of leading elements of `unrecognized` that are files in the archive. The remaining elements are the names
     /// of missing files.
     unlisted_count: usize,
+    namespace: Option<NamespaceId>,
 }
 
 impl fmt::Debug for Archive {
@@ -223,6 +236,10 @@ impl Archive {
                 names.push((place, name));
             }
         }
+        let comment = str::from_utf8(zip.comment()).unwrap_or_default();
+        let namespace = comment
+            .strip_prefix(NAMESPACE_COMMENT_PREFIX)
+            .map(NamespaceId::new);
         let mut source = zip.into_inner();
         let root = paths::find_root_directory(names.iter().map(|(_, name)| name.as_str()));
         let of_root = |name: &str| name.strip_prefix(&*root).map(str::to_owned);
@@ -264,7 +281,13 @@ impl Archive {
             configs: configs.into(),
             unrecognized,
             unlisted_count,
+            namespace,
         })
+    }
+
+    /// The namespace that the configs were exported from. Other registries and zip tools do not record it.
+    pub fn namespace(&self) -> Option<&NamespaceId> {
+        self.namespace.as_ref()
     }
 
     /// The configs in archive order, with the locations of their contents.

@@ -42,6 +42,7 @@ mod digest_history;
 mod event;
 mod feature;
 mod history_ranges;
+mod mcp_names;
 mod outcome;
 mod reader;
 mod row_codec;

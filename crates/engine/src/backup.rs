@@ -17,6 +17,7 @@ use storage::{ClusterId, Marker, OpenError};
 pub use self::atomic_write::{PartialBackup, VerifiedBackup};
 use crate::clock;
 use domain::access::DirectoryChange;
+use domain::application_data::ApplicationData;
 pub use domain::config::{
     ConfigHistoryRow, EntryWithAuthor, GrayVersion, Operation, VersionSelector as Version,
 };
@@ -105,6 +106,9 @@ pub struct BackupItemCounts {
     /// The encrypted secrets that configs refer to.
     #[serde(skip)]
     pub config_secrets: BackupSecrets,
+    /// Whether the backup has an MCP server or an agent.
+    #[serde(skip)]
+    pub has_ai_entries: bool,
     /// Whether the cluster-wide switch for client authentication is on.
     #[serde(skip)]
     pub is_authentication_switched_on: bool,
@@ -222,6 +226,9 @@ impl Backup {
             let count = match decode_backup_row(row)? {
                 BackupRow::Config(config) => {
                     add_pins(&config.entry.key, &config.entry.attributes);
+                    let key = &config.entry.key;
+                    let kind = ApplicationData::of(key.group(), key.data_id(), &config.entry.attributes);
+                    counts.has_ai_entries |= kind == Some(ApplicationData::AiEntry);
                     &mut counts.configs
                 }
                 BackupRow::Gray(gray) => {

@@ -1,9 +1,13 @@
 //! Reads config zip files exported by the console of Nacos, r-nacos or rnacos.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
+use domain::ai::entries::restore_agent_tag;
+use domain::ai::entry_copy::{EntryCopy, HeldConfigs};
 use domain::ai::mcp::relocate_config_content;
+use domain::application_data::held_dubbo_configs;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
 use domain::model::text::reject_binary;
@@ -17,11 +21,18 @@ use client::{Attributes, is_cipher_data_id};
 pub(crate) const CONTENT_BYTES_MAX: usize = 64 << 20;
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
-/// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true.
+/// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true. `confirmed_entries` has
+/// the qualified names of the MCP servers and agents that are imported even if they come from another namespace.
 ///
 /// # Errors
-/// The file has another format or is corrupt.
-pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
+/// The file has another format, is corrupt, or does not have a confirmed entry.
+pub fn read_archive(
+    path: &Path,
+    namespace: &str,
+    decrypts: bool,
+    confirmed_entries: &[String],
+    each: ItemCallback<'_>,
+) -> Result<()> {
     let file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
@@ -38,11 +49,20 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
-    for position in 0..archive.configs().len() {
+    let held = held_configs(&mut archive, &target, confirmed_entries)?;
+    for (position, (_, listed)) in archive.configs().iter().enumerate() {
         let name = |about: &ConfigDescriptor| ItemName::new(namespace, &about.group, &about.data_id);
+        if let Some(reason) = held.get(&format!("{}/{}", listed.group, listed.data_id)) {
+            each(SkippedItem::skip_event(
+                format!("config {}", name(listed)),
+                reason,
+            ))?;
+            continue;
+        }
         let read = archive.read_config(position, CONTENT_BYTES_MAX);
-        let read = read.and_then(|(about, content)| {
+        let read = read.and_then(|(mut about, content)| {
             reject_binary(&content).map_err(|error| error.to_string())?;
+            restore_agent_tag(&mut about, &content);
             Ok((about, content))
         });
         if let Ok((about, _)) = &read
@@ -72,16 +92,28 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
                 attributes: archived_attributes(&about),
                 ..Config::default()
             }))),
-            Err(reason) => {
-                let configs = archive.configs();
-                let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), reason)
-            }
+            Err(reason) => SkippedItem::failure_event(format!("config {}", name(listed)), reason),
         };
         each(found)?;
     }
     let (unlisted, missing) = archive.unlisted_and_missing_files();
     report_metadata_mismatches(unlisted, missing, each)
+}
+
+/// The configs that describe what runs in another namespace.
+fn held_configs(archive: &mut Archive, target: &NamespaceId, confirmed: &[String]) -> Result<HeldConfigs> {
+    let mut copy = EntryCopy::new(target);
+    copy.add_archive(archive, CONTENT_BYTES_MAX, |_, _| {});
+    let names = BTreeSet::from_iter(copy.qualified_names());
+    if let Some(missing) = confirmed.iter().find(|name| !names.contains(*name)) {
+        return Err(SourceError::Unreadable(format!(
+            "the archive has no entry {missing}; name an entry as mcp/NAME or agent/NAME"
+        )));
+    }
+
+    let mut held = held_dubbo_configs(archive, target);
+    held.extend(copy.held_configs(confirmed));
+    Ok(held)
 }
 
 /// Reports the files that the metadata does not list, and the listed files that are missing.

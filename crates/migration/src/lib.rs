@@ -8,6 +8,7 @@ pub mod directory;
 pub mod item;
 pub mod last_synced;
 pub mod live_server;
+pub mod mcp_namesakes;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod notice;

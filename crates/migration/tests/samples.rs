@@ -46,7 +46,7 @@ fn read_sample(dir: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
     };
     let path = dir.join(name);
     let read = if name.ends_with(".zip") {
-        read_archive(&path, namespace, true, each)
+        read_archive(&path, namespace, true, &[], each)
     } else if path.is_dir() {
         read_data_dir(&path, each)
     } else {

@@ -40,6 +40,7 @@ pub use self::store::{AiStore, parse_namespace};
 use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;
 use domain::ai::JsonObject;
+use domain::model::ConfigKey;
 use engine::error::{Error, Result};
 
 /// The AI registry: agents, MCP servers, prompts and skills.
@@ -75,6 +76,11 @@ impl AiRegistry {
             store,
             readiness: Arc::clone(&shared.readiness),
         }
+    }
+
+    /// Whether a config stores a version of an MCP server or agent for which providers are registered.
+    pub(crate) fn has_providers(&self, key: &ConfigKey) -> bool {
+        self.mcp.index.has_providers(key)
     }
 
     /// Waits until this node has loaded all data that the AI registry serves.

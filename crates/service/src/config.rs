@@ -1,5 +1,6 @@
 //! Publishes, reads and removes configs.
 
+pub(crate) mod ai_copies;
 pub mod delivery_status;
 pub mod environments;
 pub mod find;

@@ -36,6 +36,7 @@ mod pool;
 pub mod requests;
 mod site_replication;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,6 +59,7 @@ pub use domain::api::sync::{HeldDeletion, OverwrittenContent, SyncStatus};
 pub use domain::follow::report::{PendingRemovals, SyncReport};
 use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncRecord};
 pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
+use domain::model::ConfigKey;
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::cluster::BoxFuture;
@@ -81,6 +83,8 @@ pub struct RegistrySync {
     task_failures: FailureLog,
     /// Logs failures to read the sync records from storage.
     state_failures: FailureLog,
+    /// The reason for each MCP server that is not synced because of its name, by the key of its summary.
+    mcp_namesakes: Mutex<BTreeMap<ConfigKey, String>>,
 }
 
 impl RegistrySync {
@@ -94,6 +98,7 @@ impl RegistrySync {
             cached_task: Mutex::default(),
             task_failures: FailureLog::new("reading the registry sync task"),
             state_failures: FailureLog::new("reading the registry sync state"),
+            mcp_namesakes: Mutex::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod administrators;
+mod ai_entries;
 mod configs;
 mod initial;
 mod job;
@@ -27,7 +28,7 @@ use self::synced_items::Tracking;
 use super::access::{Access, ApiArea};
 use super::base::caller::Caller;
 use super::follow::{RegistryAddress, SyncDependencies};
-use domain::model::NamespaceId;
+use domain::model::{NamespaceId, Reason};
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
@@ -188,6 +189,10 @@ impl Importer {
         tracking: Option<&Tracking>,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
+        if let Some(kept) = self.keep_ai_entry(&item, tracking, options) {
+            return Ok(kept);
+        }
+        let ai_note = ai_entries::describe_ai_config(&item);
         let without_beta = match &item {
             Item::Config(it) if it.has_no_beta => Some(it.name.clone()),
             _ => None,
@@ -197,6 +202,12 @@ impl Importer {
                 Some(tracking) => self.import_tracked(item, tracking, options).await?,
                 None => self.write_item(item, options).await?,
             };
+            if let Some(note) = ai_note
+                && matches!(done.outcome, Outcome::Created | Outcome::Changed)
+            {
+                done.why =
+                    Vec::from_iter([note, done.why].into_iter().filter(|it| !it.is_empty())).join("; ");
+            }
             if let Some(name) = without_beta
                 && let Some(stopped) = self.stop_beta(&name, tracking, options).await?
             {
@@ -212,6 +223,9 @@ impl Importer {
         };
         match done.await {
             Err(Error::CasMismatch) => Ok(ItemImportResult::new(Outcome::Kept, CHANGED_CONCURRENTLY)),
+            Err(error) if error.reason() == Some(Reason::NameTaken) => {
+                Ok(ai_entries::kept(error.to_string()))
+            }
             Err(error) if !is_transient(&error) => Ok(ItemImportResult {
                 reason: error.reason(),
                 ..ItemImportResult::new(Outcome::Refused, error.to_string())

@@ -42,7 +42,7 @@ use domain::access::{Action, Resource};
 pub use domain::api::releases::ReleaseResult;
 use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
-use domain::model::ConfigKey;
+use domain::model::{ConfigKey, Reason};
 use domain::proposal::{Edit, ProposedChange, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
@@ -521,6 +521,9 @@ impl RejectionContext {
                 let key = usize::try_from(position)
                     .ok()
                     .and_then(|index| self.steps.get(index));
+                if reason == BatchStepError::NameTaken {
+                    return name_taken_error(key);
+                }
                 let name = key.map(config_display_name).unwrap_or_default();
                 Error::Conflict(format!("{name}: {reason}; nothing was changed"))
             }
@@ -531,6 +534,15 @@ impl RejectionContext {
             other => unexpected_outcome_error(other),
         }
     }
+}
+
+/// `key` is the rejected step of a batch.
+fn name_taken_error(key: Option<&ConfigKey>) -> Error {
+    let mut text = format!("{}: update that server instead", BatchStepError::NameTaken);
+    if let Some(key) = key {
+        text = format!("{}: {text}", config_display_name(key));
+    }
+    Error::rejected(Reason::NameTaken, text)
 }
 
 pub(crate) fn config_display_name(key: &ConfigKey) -> String {

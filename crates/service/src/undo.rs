@@ -10,7 +10,7 @@ use super::service_layer::Services;
 use crate::base::blocking::run_blocking;
 pub use domain::api::releases::UndoResult;
 use domain::config::Rotation;
-use domain::model::NamespaceId;
+use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
 /// The releases to revert.
@@ -100,11 +100,12 @@ impl Services {
         if ids.first().is_none_or(|oldest_id| *oldest_id == 0) {
             return Ok(UndoPlan::default());
         }
+        let has_providers = |key: &ConfigKey| self.ai.has_providers(key);
         let ConfigUndoPlan {
             release,
             rotations,
             mut changes,
-        } = self.configs.plan_undo(caller, namespace, &ids)?;
+        } = self.configs.plan_undo(caller, namespace, &ids, has_providers)?;
         let mut release_parts = release.into_parts_for(&caller.release_options);
         for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
             changes.push(change);

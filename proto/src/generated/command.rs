@@ -1099,6 +1099,12 @@ pub struct Resource {
     /// At most 2,000 versions.
     #[prost(message, repeated, tag = "8")]
     pub versions: ::prost::alloc::vec::Vec<ResourceVersion>,
+    /// For each label that was moved back to a lower version, the highest version that it had. Since feature level 9.
+    #[prost(btree_map = "string, string", tag = "9")]
+    pub reverted_labels: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 /// A version of a prompt or a skill, without its content.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

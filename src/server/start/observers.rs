@@ -93,7 +93,8 @@ impl Observers {
         let state = Arc::clone(reader);
         let locks = run_blocking(move || AppliedLocks::open(state)).await??;
         let state = Arc::clone(reader);
-        let mcp_servers = run_blocking(move || McpIndex::open(state)).await?;
+        let providers = Arc::clone(&discovery);
+        let mcp_servers = run_blocking(move || McpIndex::open(state, providers)).await?;
         let state = Arc::clone(reader);
         let resources = run_blocking(move || AiResourceIndex::open(state)).await??;
         let state = Arc::clone(reader);

@@ -141,8 +141,11 @@ fn import_and_export_include_prompts_and_skills() {
             "/prompt/offline?namespaceId=test&promptKey=greeting&version=0.0.2",
         );
         assert_eq!(copy_with(&[])["counts"]["kept"], 1, "{command:?}");
+        if command[0] == "import" {
+            assert_eq!(copy_with(&["--policy", "overwrite"])["counts"]["kept"], 1);
+        }
         assert_eq!(
-            copy_with(&["--policy", "overwrite"])["counts"]["changed"],
+            copy_with(&["--policy", "overwrite", "--ignore-base"])["counts"]["changed"],
             1,
             "{command:?}"
         );
@@ -232,13 +235,14 @@ fn promote_publishes_latest_versions_once() {
 
     let server = "serverSpecification=%7B%22name%22:%22pay%22,%22version%22:%221%22%7D";
     send_request(&node, "POST", &format!("/mcp/version?namespaceId=test&{server}"));
-    run(dir, &promote);
+    let promote_server = ["config", "promote", "test", "prod", "mcp/pay", "--yes"];
+    run(dir, &promote_server);
     send_request(
         &node,
         "PUT",
         "/mcp/status?namespaceId=prod&mcpName=pay&enabled=false",
     );
-    run(dir, &promote);
+    run(dir, &promote_server);
     assert_eq!(
         send_request(&node, "GET", "/mcp?namespaceId=prod&mcpName=pay")["enabled"],
         false
@@ -274,7 +278,7 @@ fn pattern_for_the_configs_of_an_application_leaves_its_mcp_server_alone() {
     let served = || run_json(dir, &["mcp", "get", "weather", "-n", "prod"])["version"].take();
     run(dir, &["namespace", "add", "test"]);
     release("test", "1.0.0", "first");
-    promote("");
+    promote("mcp/weather");
     assert!(!promote("").contains("MCP server weather"));
     let data_id =
         run_json(dir, &["config", "ls", "-n", "test", "-g", "mcp-server", "--json"])[0]["dataId"].take();
@@ -326,8 +330,15 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
         run(dir, &["mcp", "put", "server", "-n", "put"]);
     }
     run(dir, &["config", "promote", "test", "promoted", "--yes"]);
+    run(
+        dir,
+        &["config", "promote", "test", "promoted", "mcp/maps", "--yes"],
+    );
     run(dir, &["export", "zip", "all.zip", "-n", "test"]);
-    run(dir, &["import", "zip", "all.zip", "-n", "zipped"]);
+    run(
+        dir,
+        &["import", "zip", "all.zip", "-n", "zipped", "--entry", "mcp/maps"],
+    );
     run(dir, &["config", "pull", "tree", "-n", "test", "--include", "*"]);
     run(
         dir,

@@ -13,6 +13,7 @@ use crate::harness::{data_directory, exchange, settings, start_node, use_network
 
 pub(super) const TEST: &str = "test";
 pub(super) const PROD: &str = "prod";
+const LABEL: &str = "stable";
 
 thread_local!(static NODE: RefCell<Option<SimulatedNode>> = const { RefCell::new(None) });
 
@@ -40,6 +41,15 @@ impl Entry {
             Entry::FixedServer => "maps",
             Entry::Agent => "travel",
             Entry::Prompt => "summary",
+        }
+    }
+
+    /// The pattern that selects only this entry, and confirms its addresses.
+    pub(super) fn qualified_name(self) -> String {
+        match self {
+            Entry::RegisteredServer | Entry::FixedServer => format!("mcp/{}", self.name()),
+            Entry::Agent => format!("agent/{}", self.name()),
+            Entry::Prompt => self.name().to_owned(),
         }
     }
 
@@ -242,6 +252,29 @@ impl Registry {
             &[("namespaceId", PROD), (name, entry.name()), ("version", version)],
         )
         .await;
+    }
+
+    /// Gives a version of the prompt its only label.
+    pub(super) async fn set_label(&self, namespace: &str, version: &str) {
+        let labels = json!({LABEL: version}).to_string();
+        let params = [
+            ("namespaceId", namespace),
+            ("promptKey", Entry::Prompt.name()),
+            ("labels", &labels),
+        ];
+        send_ok("PUT", "/v3/console/ai/prompt/labels", &params).await;
+    }
+
+    /// What a client gets that asks for the label.
+    pub(super) async fn labelled_prompt(&self, namespace: &str) -> Option<Served> {
+        let params = [
+            ("namespaceId", namespace),
+            ("promptKey", Entry::Prompt.name()),
+            ("label", LABEL),
+        ];
+        let (status, data) = send("GET", "/v3/client/ai/prompt", &params).await;
+        assert!([200, 404].contains(&status), "{data}");
+        (status == 200).then(|| Served::parse(Entry::Prompt, &data))
     }
 
     /// Returns the output of the command.

@@ -76,7 +76,8 @@ pub(crate) struct RestoreCommand {
     /// Restore only configs in this group.
     #[arg(short, long, value_name = "GROUP", requires = "configs_of")]
     pub(crate) group: Option<String>,
-    /// Restore only configs with this Data ID.
+    /// Restore only configs with this Data ID. `mcp/NAME` or `agent/NAME` restores an MCP server or agent, which are
+    /// otherwise left alone.
     #[arg(long, value_name = "DATA_ID", requires = "configs_of")]
     pub(crate) data_id: Option<String>,
     /// Publish the configs to this namespace instead of the original one.

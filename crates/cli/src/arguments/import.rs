@@ -90,6 +90,10 @@ pub(crate) enum ImportCommand {
         /// plaintext.
         #[arg(long)]
         decrypt: bool,
+        /// Import this MCP server or agent with its addresses, although it may come from another namespace. Write
+        /// `mcp/NAME` or `agent/NAME`. Can be repeated.
+        #[arg(long = "entry", value_name = "ENTRY")]
+        entries: Vec<String>,
         #[command(flatten)]
         how: MigrationOptions,
     },

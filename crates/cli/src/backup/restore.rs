@@ -1,10 +1,13 @@
 //! `rnacos restore`.
 
+use super::restore_selection::{named_entry, remove_application_data, retain_entry};
 use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_config, read_with_progress};
+use crate::ai::server_promotion::ServerPromotion;
 use crate::arguments::backup::RestoreCommand;
-use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies};
-use crate::output::format_count;
+use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies, publish_with_notes};
+use crate::output::{format_count, sanitize_line};
 use crate::{CommandResult, Context, Failure, Output};
+use domain::ai::entries::EntryPart;
 use domain::model::{NamespaceId, format_date_time};
 use domain::state::backup::Activity;
 use engine::backup::Backup;
@@ -62,6 +65,12 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
     }
     report.push_str(&config_secrets_hint(&counts.config_secrets));
+    if counts.has_ai_entries {
+        report.push_str(
+            "\nRestart the applications that have released a version of an MCP server or agent since the backup. \
+             Until then, clients cannot reach that version",
+        );
+    }
     if exposure == Exposure::Local {
         report.push_str(
             "\nThe node serves only this machine, unless it is started with RNACOS_ENABLE_OPEN_API_AUTH",
@@ -124,17 +133,25 @@ async fn restore_configs(
     namespace: &str,
     settings: &Settings,
 ) -> CommandResult {
+    if command.group.is_some() && named_entry(command).is_some() {
+        return Err(Failure::Failed(
+            "nothing was changed: an MCP server or agent has configs in several groups; omit --group"
+                .to_owned(),
+        ));
+    }
     let id = NamespaceId::from(Some(namespace));
+    let entry = named_entry(command);
     let mut wanted = Vec::new();
     let mut broken = None;
     for_each_config(backup, |config| {
         let key = &config.entry.key;
+        let has_wanted_name = match (entry, &command.data_id) {
+            (Some(_), _) => EntryPart::is_possible_in(key.group()),
+            (None, data_id) => data_id.as_ref().is_none_or(|data_id| data_id == key.data_id()),
+        };
         let is_wanted = NamespaceId::from(Some(key.public_namespace())) == id
             && command.group.as_ref().is_none_or(|group| group == key.group())
-            && command
-                .data_id
-                .as_ref()
-                .is_none_or(|data_id| data_id == key.data_id());
+            && has_wanted_name;
         if !is_wanted {
             return;
         }
@@ -153,13 +170,16 @@ async fn restore_configs(
     if let Some(broken) = broken {
         return Err(Failure::Failed(broken));
     }
+    if let Some(entry) = entry {
+        retain_entry(&mut wanted, entry);
+    }
     if wanted.is_empty() {
         return Err(Failure::Failed(
             "no matching config found in the backup".to_owned(),
         ));
     }
     let target = command.into.as_deref().unwrap_or(namespace);
-    let context = Context::open(&command.server, settings)?
+    let mut context = Context::open(&command.server, settings)?
         .check_namespaces(&[target])
         .await?;
     print_error(
@@ -176,7 +196,17 @@ async fn restore_configs(
         yes: command.yes,
     };
     print_error(format!("restoring {message}"));
-    if NamespaceId::from(Some(target)) == id {
+    if let Some(entry) = entry {
+        let promotion = ServerPromotion::restore(&mut context.client, namespace, target, entry);
+        let (configs, notes) = promotion.plan(wanted).await?;
+        return publish_with_notes(context, target, configs, how, &notes).await;
+    }
+
+    let is_same_namespace = NamespaceId::from(Some(target)) == id;
+    for line in remove_application_data(&mut wanted, command, is_same_namespace) {
+        print_error(sanitize_line(&line));
+    }
+    if is_same_namespace {
         publish(context, target, wanted, how).await
     } else {
         publish_copies(context, target, wanted, how).await

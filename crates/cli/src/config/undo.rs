@@ -8,6 +8,7 @@ use crate::arguments::config::UndoCommand;
 use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
+use domain::ai::entries::EntryPart;
 use domain::api::releases::UndoEffect;
 use domain::config::message_contains_reason;
 
@@ -113,15 +114,21 @@ fn describe_revert(undo_result: &UndoResult) -> String {
     let new = report_and_count(UndoEffect::Create, '+', "");
     let changed = report_and_count(UndoEffect::Change, '~', "");
     let deleted = report_and_count(UndoEffect::Remove, '-', "");
-    let skipped = report_and_count(
-        UndoEffect::Keep,
-        '!',
-        ": skipped because it was modified after the release",
-    ) + report_and_count(
-        UndoEffect::Final,
-        '!',
-        ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
-    );
+    let keeps_ai_entry = undo_result
+        .changes
+        .iter()
+        .any(|change| change.action == UndoEffect::Keep && EntryPart::is_possible_in(&change.group_name));
+    let keep_note = if keeps_ai_entry {
+        ": skipped because it was modified after the release, or applications run a version that the release has created"
+    } else {
+        ": skipped because it was modified after the release"
+    };
+    let skipped = report_and_count(UndoEffect::Keep, '!', keep_note)
+        + report_and_count(
+            UndoEffect::Final,
+            '!',
+            ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
+        );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     report.push_str(&format!(
         "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 unchanged"

@@ -34,6 +34,7 @@ pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), 
                 return config::load(Context::open(&how.server, settings)?, &file, &namespace).await;
             }
             Ok(PathKind::Zip) => ImportCommand::Zip {
+                entries: Vec::new(),
                 file,
                 namespace,
                 decrypt: false,

@@ -9,7 +9,7 @@ use crate::Failure;
 use crate::arguments::import::ExportSecretsArgs;
 use client::{Client, ClientError};
 use domain::archive::{ConfigDescriptor, ManifestFormat, Writer};
-use domain::model::SecretPins;
+use domain::model::{NamespaceId, SecretPins};
 use migration::item::{Item, SkippedItem};
 use migration::report::Report;
 
@@ -120,6 +120,8 @@ pub(super) async fn write_resolved_zip(
         .unwrap_or(Path::new("."));
     let temp_file = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
     let mut zip = Writer::new(BufWriter::new(temp_file.as_file()), ManifestFormat::V2);
+    zip.set_namespace(&NamespaceId::new(namespace))
+        .map_err(Failure::file_error_mapper(file))?;
     for listed in client.configs(namespace, "", "").await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
         let Some(mut config) = client.get_config(key).await? else {

@@ -11,6 +11,7 @@ use domain::follow::{
 use domain::model::address;
 use engine::clock;
 use migration::item::{GrayVersionItem, Instance, Item, Service, is_import_message};
+use migration::mcp_namesakes::remote_name_conflict;
 use migration::remote_writes;
 use migration::report::{ItemImportResult, Outcome};
 use migration::sync::{CHANGED_CONCURRENTLY, Comparison, RemoteRegistry, Snapshot, WriteOutcome};
@@ -60,6 +61,14 @@ impl SyncedExport<'_> {
         let mut omitted_attributes = Vec::new();
         match comparison.items.local.as_ref().map(|snapshot| &snapshot.item) {
             Some(Item::Config(config)) => {
+                if needs_creation
+                    && let Some(reason) = remote_name_conflict(&mut clients.target, config).await?
+                {
+                    return Ok(ItemImportResult {
+                        is_newer: true,
+                        ..ItemImportResult::new(Outcome::Kept, reason)
+                    });
+                }
                 omitted_attributes = config
                     .attributes
                     .differing_attribute_names(&self.remote.storable(&config.attributes))

@@ -45,6 +45,8 @@ pub(super) enum ImportOrigin {
     Zip {
         file: PathBuf,
         namespace: String,
+        /// The MCP servers and agents that the user has named.
+        entries: Vec<String>,
     },
 }
 
@@ -247,11 +249,19 @@ impl ImportOrigin {
                 let path = path.clone();
                 read_blocking(out, move |each| read_data_dir(&path, each)).await
             }
-            ImportOrigin::Zip { file, namespace } => {
+            ImportOrigin::Zip {
+                file,
+                namespace,
+                entries,
+            } => {
+                let entries = entries.clone();
                 let file = file.clone();
                 let namespace = namespace.clone();
                 let decrypts = wanted.imports_plaintext();
-                read_blocking(out, move |each| read_archive(&file, &namespace, decrypts, each)).await
+                read_blocking(out, move |each| {
+                    read_archive(&file, &namespace, decrypts, &entries, each)
+                })
+                .await
             }
         };
         match read {

@@ -14,7 +14,7 @@ use super::prompts_and_skills::{
     check_tags,
 };
 use super::skill::Skill;
-use super::version::Version;
+use super::version::{self, Version};
 use crate::model::Md5;
 
 /// Settings shared by all versions of a prompt or skill.
@@ -172,6 +172,23 @@ impl Resource {
         let content = md5.is_some_and(|md5| md5 != stored.md5).then_some("content");
         let others = copy.differing_properties(stored.state, &labels, &settings);
         Some(content.into_iter().chain(others).collect())
+    }
+
+    /// Reports what an operator has withdrawn in this registry, and the import of `copy` would give to clients again.
+    pub fn reverted_withdrawal(&self, copy: &ExportedAiVersion) -> Option<String> {
+        let stored = self.version(&copy.version)?;
+        // An import sets both times, so they are equal if the state came from the source.
+        let was_changed_here = stored.modified_ms != stored.created_ms;
+        if stored.state == State::Offline && copy.state == State::Online && was_changed_here {
+            return Some("the version was taken offline in the target".to_owned());
+        }
+
+        let label = copy.labels.iter().find(|label| {
+            let highest = self.reverted_labels.get(*label);
+            let is_moved = self.labels.get(*label) != Some(&stored.version);
+            is_moved && highest.is_some_and(|highest| version::compare(&copy.version, highest).is_le())
+        })?;
+        Some(format!("the label {label} was moved back in the target"))
     }
 
     /// Imports a version, replacing any version with the same number. Without `overwrites`, an existing resource keeps

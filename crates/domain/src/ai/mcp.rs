@@ -15,6 +15,7 @@ mod specification;
 use serde_json::{Value, json};
 
 pub use self::hidden_versions::VersionTransition;
+pub(super) use self::relocation::original_namespace;
 pub use self::relocation::{relocate_config_content, relocate_specification, set_original_namespace};
 pub use self::specification::{
     InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,

@@ -3,10 +3,12 @@
 //! A summary is both a list of releases and the operators' settings for one environment. Copying it like any other
 //! config would revert hotfixes, and make a private server public.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::prompts_and_skills::State;
-use super::summary::{self, VERSION_DETAILS_FIELD};
+use super::summary::{self, VERSION_DETAILS_FIELD, rolled_back_versions};
 use super::version::Version;
 use super::{JsonObject, agent, array_field, mcp};
 
@@ -18,7 +20,7 @@ const TARGET_FIELDS: [&str; 3] = ["scope", "labels", mcp::ENABLED_FIELD];
 pub enum LatestVersionRule {
     /// The latest version of the source, if it is new in the target and not lower than the latest one there.
     OnlyNewVersions,
-    /// The latest version of the source, unless the target has taken it offline.
+    /// The latest version of the source, unless the target has taken it offline or rolled it back.
     FollowSource,
 }
 
@@ -33,6 +35,10 @@ pub struct SummaryVersions {
     pub online: Vec<String>,
     /// The versions that were published, but are hidden now.
     pub offline: Vec<String>,
+    /// The online versions that an operator has rolled back.
+    pub rolled_back: Vec<String>,
+    /// The draft of an MCP server.
+    pub draft: Option<String>,
 }
 
 impl SummaryVersions {
@@ -51,7 +57,19 @@ impl SummaryVersions {
             latest: summary.latest_version().map(str::to_owned),
             online: summary.versions().map(str::to_owned).collect(),
             offline: offline.map(|(version, _)| version.to_owned()).collect(),
+            rolled_back: rolled_back_versions(&summary.0).map(str::to_owned).collect(),
+            draft: summary.draft().map(str::to_owned),
         })
+    }
+
+    /// The versions in any state.
+    pub fn all(&self) -> impl Iterator<Item = &String> {
+        self.online.iter().chain(&self.offline).chain(&self.draft)
+    }
+
+    /// Whether the entry has this version, in any state.
+    pub fn lists(&self, version: &str) -> bool {
+        self.all().any(|listed| listed == version)
     }
 }
 
@@ -67,6 +85,18 @@ pub fn needs_registered_providers(specification: &str) -> bool {
     mcp::backend_service_ref(&server).is_some_and(|service| {
         service.group == mcp::MCP_ENDPOINT_GROUP || service.service.ends_with(&version_suffix)
     })
+}
+
+/// Removes versions other than the latest one from the content of a summary.
+pub fn without_versions(content: &str, versions: &BTreeSet<String>) -> Option<String> {
+    let mut summary = summary::parse_summary(content.as_bytes())?;
+    let is_removed = |detail: &Value| detail["version"].as_str().is_some_and(|it| versions.contains(it));
+    for field in [VERSION_DETAILS_FIELD, mcp::HIDDEN_VERSIONS_FIELD] {
+        if let Some(Value::Array(details)) = summary.get_mut(field) {
+            details.retain(|detail| !is_removed(detail));
+        }
+    }
+    Some(Value::Object(summary).to_string())
 }
 
 /// Returns the content to publish in the target; `None` if that is `source`.
@@ -133,7 +163,8 @@ fn keeps_latest_version(source: &JsonObject, target: &JsonObject, rule: LatestVe
     let is_released = stage(target, promoted) == Stage::Released;
     match rule {
         LatestVersionRule::FollowSource => {
-            is_released && !summary::versions(target).any(|online| online == promoted)
+            let is_offline = is_released && !summary::versions(target).any(|online| online == promoted);
+            is_offline || rolled_back_versions(target).any(|rolled_back| rolled_back == promoted)
         }
         LatestVersionRule::OnlyNewVersions if is_released => current != Some(promoted),
         LatestVersionRule::OnlyNewVersions => {

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::version::Version;
+use super::version::{self, Version};
 use crate::model::{Md5, NamespaceId};
 
 /// Maximum number of versions of a prompt or skill.
@@ -142,6 +142,9 @@ pub struct Resource {
     pub tags: Vec<Box<str>>,
     /// Versions by label, without [`LATEST_LABEL`].
     pub labels: BTreeMap<Box<str>, Box<str>>,
+    /// For each label that an operator has moved back to a lower version, the highest version that it had. Promotions and
+    /// imports do not move the label to that version again.
+    pub reverted_labels: BTreeMap<Box<str>, Box<str>>,
     /// Versions in creation order.
     pub versions: Vec<StoredVersion>,
 }
@@ -564,6 +567,34 @@ impl Resource {
         }
         self.labels = labels;
         Ok(())
+    }
+
+    /// Updates [`Resource::reverted_labels`] after a change of the labels. A label loses its record when it is removed,
+    /// or reaches the recorded version again.
+    pub fn record_reverted_labels(&mut self, before: &Resource) {
+        let mut reverted = BTreeMap::new();
+        for (label, version) in &self.labels {
+            let earlier = before
+                .labels
+                .get(label)
+                .into_iter()
+                .chain(before.reverted_labels.get(label));
+            let highest = earlier.max_by(|one, other| version::compare(one, other));
+            if let Some(highest) = highest.filter(|highest| version::compare(highest, version).is_gt()) {
+                reverted.insert(label.clone(), highest.clone());
+            }
+        }
+        self.reverted_labels = reverted;
+    }
+
+    /// Sets some labels on a version, and keeps the others.
+    ///
+    /// # Errors
+    /// Same as [`Resource::set_labels`].
+    pub fn label_version(&mut self, version: &str, labels: &[Box<str>]) -> Result<(), AiResourceError> {
+        let mut all = self.labels.clone();
+        all.extend(labels.iter().map(|label| (label.clone(), version.into())));
+        self.set_labels(all)
     }
 
     /// The labels as clients see them, with [`LATEST_LABEL`].

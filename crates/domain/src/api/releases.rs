@@ -82,7 +82,8 @@ pub enum UndoEffect {
     Change,
     /// Deleted.
     Remove,
-    /// Left unchanged, because it was modified after the release.
+    /// Left unchanged, because it was modified after the release, or because applications run a version of an MCP server
+    /// or agent that the release has created.
     Keep,
     /// Cannot be reverted, because no history is kept: a deleted version of a prompt or a skill, its draft, labels or
     /// settings.

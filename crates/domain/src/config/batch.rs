@@ -67,6 +67,9 @@ pub enum BatchStepError {
     /// The batch exceeds [`VERSIONS_PER_ENTRY_MAX`].
     #[error("one release can change at most {VERSIONS_PER_ENTRY_MAX} stable and gray versions")]
     TooLarge,
+    /// The config is the summary of an MCP server, and another server has its name.
+    #[error("another MCP server in this namespace has the same name")]
+    NameTaken,
 }
 
 /// The stable version and the gray versions of one config.

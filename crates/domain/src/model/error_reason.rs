@@ -43,6 +43,7 @@ reasons! {
     ApprovalRequired "approval-required" "An approval rule applies to the change.";
     FeatureLevel "feature-level" "The operation requires a higher feature level.";
     VersionExists "version-exists" "This version of an MCP server or an agent already exists.";
+    NameTaken "name-taken" "Another MCP server in the namespace has this name.";
     ListenersDenied "listeners-denied" "Current listeners of the config may not read a secret that the change refers to.";
     NoLeader "no-leader" "A readiness probe has failed, and the node knows no leader.";
     RemoteUnreachable "remote-unreachable" "The address of a remote registry is invalid, or no registry responds there.";

@@ -89,6 +89,7 @@ impl ResourceView {
             owner,
             tags,
             labels: _,
+            reverted_labels: _,
             versions,
         } = resource;
         let labels = resource.labels_with_latest();

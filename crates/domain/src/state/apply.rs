@@ -36,6 +36,7 @@ use super::digest::Digest;
 use super::digest_history::DigestAtIndex;
 use super::event::Event;
 use super::history_ranges::HistoryRangeChange;
+use super::mcp_names::NameChanges;
 use super::outcome::{InvalidCommand, Outcome};
 use super::row_codec::{self, RowError};
 use super::{OpenError, State};
@@ -143,6 +144,7 @@ struct PendingChanges {
     configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
     grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
     heads: HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
+    mcp_names: NameChanges,
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
     /// The new registry sync task, if it has changed.
@@ -171,6 +173,7 @@ impl PendingChanges {
             configs: HashMap::default(),
             grays: HashMap::default(),
             heads: HashMap::default(),
+            mcp_names: NameChanges::new(),
             namespaces: None,
             access: None,
             sync_task: None,

@@ -72,10 +72,11 @@ features! {
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
     ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";
     TokenRoles = 9, "An API token can have a role that no user has";
+    UniqueMcpNames = 9, "A namespace cannot get a second MCP server with the same name";
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
     PushConflicts = 9, "A config records whether a push has published it, so that a push reverts no other change";
-    AiRollbacks = 9, "A rollback of a prompt or skill records the version that it replaces";
+    AiRollbacks = 9, "A rollback of a prompt, a skill or one of their labels records the version that it replaces";
 }
 
 impl Feature {

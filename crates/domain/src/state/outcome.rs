@@ -85,7 +85,7 @@ pub enum Outcome {
     SecretDone(u64),
     /// An operation on a secret, or a publish that refers to one, was rejected. Nothing was changed.
     SecretRefused(SecretError),
-    /// A step of a batch was rejected. Nothing was changed.
+    /// A step of a batch was rejected, or a single publish with [`BatchStepError::NameTaken`]. Nothing was changed.
     BatchRefused {
         /// Position of the step in the batch.
         position: u32,
@@ -267,7 +267,7 @@ const SYNC_REJECTIONS: [follow::SyncEditRejection; 4] = [
     follow::SyncEditRejection::NotEmpty,
     follow::SyncEditRejection::Finishing,
 ];
-const BATCH_STEP_REJECTIONS: [BatchStepError; 7] = [
+const BATCH_STEP_REJECTIONS: [BatchStepError; 8] = [
     BatchStepError::PreconditionFailed,
     BatchStepError::Gray(GrayError::TooMany),
     BatchStepError::Gray(GrayError::RuleFormat),
@@ -275,6 +275,7 @@ const BATCH_STEP_REJECTIONS: [BatchStepError; 7] = [
     BatchStepError::Gray(GrayError::RuleKind),
     BatchStepError::Secret(SecretError::Missing),
     BatchStepError::TooLarge,
+    BatchStepError::NameTaken,
 ];
 const SECRET_ERRORS: [SecretError; 5] = [
     SecretError::Missing,

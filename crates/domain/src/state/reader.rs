@@ -3,6 +3,7 @@
 mod audit;
 mod follow;
 mod lock;
+mod mcp_names;
 mod naming;
 mod object_counts;
 mod prompts_and_skills;
@@ -25,7 +26,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use raft::Index;
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier};
 
@@ -34,6 +35,7 @@ use super::deletions::Deletions;
 use super::digest::Digest;
 use super::digest_history::{DigestAtIndex, DigestHistory};
 use super::history_ranges::{self, OrphanedHistories};
+use super::mcp_names::{McpNames, name_in};
 use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::batch::StoredConfigVersions;
@@ -82,6 +84,7 @@ impl fmt::Debug for Reader {
 pub(super) struct InMemoryState {
     store: Store,
     deletions: Arc<Deletions>,
+    mcp_names: RwLock<McpNames>,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
     /// The current registry sync task, if any.
@@ -549,7 +552,11 @@ impl InMemoryState {
         })?;
         // Sort by config ID, the order of the in-memory index, so that each insertion is an append.
         entries.sort_by_cached_key(|entry| entry.id);
+        let mut mcp_names = McpNames::default();
         for entry in entries {
+            if let Some(name) = name_in(&entry.key, Some(&entry.content)) {
+                mcp_names.set(entry.key.clone(), Some(name));
+            }
             store.set_stable_version(&entry.key.clone(), Some(entry));
         }
         let mut namespaces = Namespaces::default();
@@ -592,6 +599,7 @@ impl InMemoryState {
             secrets: ArcSwap::from_pointee(secrets),
             store,
             deletions,
+            mcp_names: RwLock::new(mcp_names),
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),
             sync_task: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),

@@ -18,6 +18,7 @@ mod history;
 mod kinds;
 mod limits;
 mod logouts;
+mod mcp_names;
 mod model;
 mod naming;
 mod prompts_and_skills;

@@ -88,6 +88,9 @@ pub(super) struct PromptDetailJson<'a> {
     fallback_version: Option<&'a str>,
     versions: Vec<&'a str>,
     version_details: Vec<ListedVersionJson<'a>>,
+    /// For each label that was moved back to a lower version, the version that it had before. An rnacos extension.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    reverted_labels: BTreeMap<Box<str>, Box<str>>,
 }
 
 /// A version of a prompt with its content.
@@ -176,6 +179,7 @@ fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(PromptDetailJson {
         summary: PromptSummaryJson::new(&key.name, &resource),
         fallback_version: resource.fallback_version().map(|stored| &*stored.version),
+        reverted_labels: resource.reverted_labels.clone(),
         versions: versions.clone().map(|stored| &*stored.version).collect(),
         version_details: versions
             .map(|stored| ListedVersionJson::new(&key, stored))
@@ -257,6 +261,7 @@ pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVer
         message: params.get("commitMsg").unwrap_or_default().to_owned(),
         description: params.get("description").map(str::to_owned),
         tags: params.get("bizTags").map(parse_tags),
+        labels: params.get("versionLabels").map(parse_tags).unwrap_or_default(),
         overwrites: params.flag("overwrite")?.unwrap_or(false),
         latest: params.get("latestVersion").map(str::to_owned),
         publishes: params.flag("publish")?.unwrap_or(false),

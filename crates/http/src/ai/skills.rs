@@ -89,6 +89,9 @@ pub(super) struct SkillDetailJson<'a> {
     /// The version that becomes the latest if the current one is withdrawn.
     fallback_version: Option<&'a str>,
     versions: Vec<ListedVersionJson<'a>>,
+    /// For each label that was moved back to a lower version, the version that it had before. An rnacos extension.
+    #[serde(rename = "revertedLabels", skip_serializing_if = "BTreeMap::is_empty")]
+    reverted_labels: BTreeMap<Box<str>, Box<str>>,
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
@@ -125,6 +128,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(SkillDetailJson {
         summary: SkillSummaryJson::new(&key.namespace, &key.name, &resource),
         fallback_version: resource.fallback_version().map(|stored| &*stored.version),
+        reverted_labels: resource.reverted_labels.clone(),
         versions: versions
             .map(|stored| ListedVersionJson::new(&key, stored))
             .collect(),

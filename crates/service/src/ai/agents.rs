@@ -329,6 +329,10 @@ impl Agents {
         });
 
         let mut agents = Vec::from_iter(entries.iter().filter_map(|entry| self.open_entry(entry)));
+        // A copy of a summary under another Data ID is not an agent.
+        agents.retain(|agent| {
+            agent::encode_agent_name(agent.catalog.name()) == agent.catalog.entry.key.data_id()
+        });
         agents.sort_by(|one, other| one.catalog.name().cmp(other.catalog.name()));
         agents
     }

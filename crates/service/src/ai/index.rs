@@ -1,5 +1,7 @@
 //! Index of MCP servers by name, derived from the configs in which they are stored.
 
+mod namesakes;
+
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -7,15 +9,13 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 
 use domain::access::VisibilityFilter;
+use domain::ai::entries::mcp_server_name;
 use domain::ai::mcp::{self, McpServerSummary};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
-
-/// Maximum size of a server summary (the config that lists its versions) that is parsed, in bytes: about 10,000
-/// versions. Any user who may write configs can store a larger one, which would delay subsequent changes.
-const SUMMARY_BYTES_MAX: usize = 1 << 20;
+use engine::discovery::Discovery;
 
 /// Maximum number of deleted MCP server versions whose services await deletion. The services of additional
 /// versions are left in place.
@@ -41,13 +41,13 @@ impl IndexedMcpServer {
 #[derive(Debug)]
 pub struct McpIndex {
     state: Arc<Reader>,
+    discovery: Arc<Discovery>,
     names: RwLock<McpNameIndex>,
 }
 
 #[derive(Debug, Default)]
 struct McpNameIndex {
-    /// Namespace, server name, and Data ID of the server's summary config. If two servers have the same name, the first
-    /// one is used.
+    /// Namespace, server name, and Data ID of the server's summary config.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
     /// Number of changes to MCP server summaries and versions so far.
@@ -58,9 +58,10 @@ struct McpNameIndex {
 
 impl McpIndex {
     /// Builds the index from the stored MCP servers. The caller must forward state changes to it.
-    pub fn open(state: Arc<Reader>) -> McpIndex {
+    pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> McpIndex {
         let index = McpIndex {
             state,
+            discovery,
             names: RwLock::default(),
         };
         index.reload();
@@ -166,19 +167,15 @@ impl McpIndex {
 
     /// The summary (version list) of an MCP server, with the config in which it is stored.
     pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
-        self.summary(namespace, self.entry(namespace, name)?.key.data_id())
+        let entry = self.entry(namespace, name)?;
+        let summary = McpServerSummary::parse(&entry.content)?;
+        Some(IndexedMcpServer { entry, summary })
     }
 
-    /// The config that stores the summary of an MCP server. Every query calls this, so it parses nothing.
+    /// The summary config of the MCP server that clients get under this name. Every query calls this, so it parses
+    /// nothing unless several servers have the name.
     pub(super) fn entry(&self, namespace: &NamespaceId, name: &str) -> Option<Arc<Entry>> {
-        let data_id = {
-            let names = self.names.read();
-            let from = (namespace.clone(), Box::from(name), Box::default());
-            let (of_namespace, found, data_id) = names.by_name.range(from..).next()?;
-            (of_namespace == namespace && &**found == name).then(|| data_id.clone())?
-        };
-        self.state
-            .get(&ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &data_id))
+        self.served_namesake(self.namesakes(namespace, name), name)
     }
 
     /// The summary (version list) of the MCP server with this ID.
@@ -205,9 +202,18 @@ impl McpIndex {
         let all = names.by_name.range((from, Bound::Unbounded));
         let all = all.take_while(|(of_namespace, ..)| of_namespace == namespace);
         let found = all.filter(|(_, name, _)| pattern.matches(name));
+        let mut found = Vec::from_iter(found.map(|(_, name, data_id)| (name.clone(), data_id.clone())));
+        drop(names);
+
+        found.dedup_by(|(name, _), (kept_name, kept_data_id)| {
+            if name == kept_name
+                && let Some(served) = self.entry(namespace, name)
+            {
+                *kept_data_id = served.key.data_id().into();
+            }
+            name == kept_name
+        });
         found
-            .map(|(_, name, data_id)| (name.clone(), data_id.clone()))
-            .collect()
     }
 }
 
@@ -227,8 +233,5 @@ impl McpNameIndex {
 
 /// Parses the MCP server name from its summary (version list) config; `None` for any other config.
 fn server_name_from_summary(entry: &Entry) -> Option<Box<str>> {
-    if entry.content.len() > SUMMARY_BYTES_MAX || mcp::parse_summary_data_id(entry.key.data_id()).is_none() {
-        return None;
-    }
-    McpServerSummary::parse(&entry.content).map(|summary| summary.name().into())
+    mcp_server_name(entry.key.group(), entry.key.data_id(), &entry.content)
 }

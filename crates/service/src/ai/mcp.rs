@@ -572,7 +572,9 @@ impl McpServers {
             Resource::for_ai_resource(namespace, Some(name)),
             Action::Write,
         )?;
-        let known = self.require_server(namespace, name)?;
+        let served = self.require_server(namespace, name)?;
+        let hidden = version.and_then(|version| self.index.namesake_with_version(&served, version));
+        let known = hidden.unwrap_or(served);
         let lists_provider = |service: &ServiceKey| {
             self.store
                 .registry

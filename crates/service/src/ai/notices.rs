@@ -1,5 +1,5 @@
 //! Notices about MCP servers and agents whose marked version does not run. Clients get another version then, but gateways
-//! read the configs, and follow the mark.
+//! read the configs, and follow the mark. Also notices about MCP servers that are hidden by another one with their name.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -35,6 +35,8 @@ impl AiRegistry {
                 "gateways have no address for {others} more MCP servers and agents, whose marked version does not run"
             ));
         }
+        let duplicates = self.mcp.index.describe_duplicates();
+        notices.extend(duplicates.into_iter().take(NAMED_ENTRIES_MAX));
         notices
     }
 }

@@ -51,6 +51,8 @@ pub struct NewVersion {
     pub is_public: Option<bool>,
     /// The existing version of which this is an unedited copy.
     pub based_on: Option<String>,
+    /// Labels to set on the version, which must be published immediately.
+    pub labels: Vec<Box<str>>,
     /// Whether to replace an existing draft.
     pub overwrites: bool,
     /// Precondition: the expected latest online version; empty if no version may be online.
@@ -205,6 +207,9 @@ impl AiResources {
                     .find_duplicate(key, &before, content.md5, body, new.based_on.is_some())
                     .await?
             {
+                after
+                    .label_version(&existing.version, &new.labels)
+                    .map_err(rejection_error)?;
                 body.update_description(&mut after, &existing.version);
                 let released = self
                     .release_if_unchanged(key, &before, Some(after), VersionContentChanges::new(), caller)
@@ -224,6 +229,9 @@ impl AiResources {
                     .submit(Some(&version), clock::wall_ms())
                     .map_err(rejection_error)?;
             }
+            after
+                .label_version(&version, &new.labels)
+                .map_err(rejection_error)?;
             body.update_description(&mut after, &version);
             let created = after
                 .version(&version)
@@ -346,6 +354,13 @@ impl AiResources {
             .applied
             .find(&remote_version_key(copy)?)
             .and_then(|here| here.differing_properties(copy, md5)))
+    }
+
+    /// Reports what an operator has withdrawn in this cluster, and the import of `copy` would give to clients again.
+    pub(crate) fn reverted_withdrawal(&self, copy: &ExportedAiVersion) -> Option<String> {
+        self.applied
+            .find(&remote_version_key(copy).ok()?)?
+            .reverted_withdrawal(copy)
     }
 
     /// Imports a version from a remote registry; see [`Resource::import_version`].

@@ -17,7 +17,7 @@ use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
 use domain::config::VersionSelector;
 use domain::config::batch::BatchStepPrecondition;
-use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
+use domain::model::{ConfigKey, NamespaceId, Reason, ServiceKey, validate};
 use engine::error::{AiRejection, Error, Result};
 
 /// Maximum number of attempts when a change conflicts with concurrent changes.
@@ -213,6 +213,8 @@ pub(super) async fn retry_on_conflict<T, F: Future<Output = Result<T>>>(
     for _ in 1..CONFLICT_ATTEMPTS_MAX {
         match attempt().await {
             Err(Error::Conflict(_)) => {}
+            // Another request has just created the MCP server under another ID.
+            Err(error) if error.reason() == Some(Reason::NameTaken) => {}
             result => return result,
         }
     }

@@ -145,6 +145,7 @@ impl Configs {
         into: impl Write,
     ) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
+        writer.set_namespace(&query.namespace)?;
         self.state
             .try_for_each(query, visible, |entry| add_to_archive(&mut writer, &entry))?;
         writer.finish()
@@ -179,8 +180,13 @@ impl Configs {
         into: impl Write,
     ) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
+        let mut namespaces = BTreeSet::new();
         for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
+            namespaces.insert(entry.key.namespace_id());
             add_to_archive(&mut writer, &entry)?;
+        }
+        if let Some(namespace) = namespaces.first().filter(|_| namespaces.len() == 1) {
+            writer.set_namespace(namespace)?;
         }
         writer.finish()
     }
@@ -191,6 +197,8 @@ impl Configs {
     /// The namespace does not exist. Errors for individual configs are part of the result.
     pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
+        let (archive, held_back) = self.hold_back_from_archive(archive, &target.namespace).await?;
+        let target = &held_back.exclude_from(target);
         let configs = archive.configs();
         let names: Vec<_> = configs.iter().map(|(_, about)| about).collect();
         let mut result = TransferResult {
@@ -214,6 +222,7 @@ impl Configs {
             let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
             self.write_batch(some.into_iter(), target, &mut result).await;
         }
+        held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
     }
 
@@ -228,14 +237,14 @@ impl Configs {
     ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let mut items = Vec::new();
-        let mut sources = BTreeSet::new();
+        let mut origins = Vec::new();
         for (id, group, data_id) in wanted {
             let Some(entry) = self.state.config_by_id(*id) else {
                 continue;
             };
             self.releases
                 .check_permission(&target.caller, Resource::config(&entry.key), Action::Read)?;
-            sources.insert(entry.key.namespace_id());
+            origins.push(entry.key.namespace_id());
             let mut about = archive_metadata(&entry);
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
@@ -249,6 +258,11 @@ impl Configs {
             );
             items.push((about, moved.unwrap_or_else(|| content.into_owned())));
         }
+        let copies = items.iter().zip(&origins);
+        let copies = copies.map(|((about, content), origin)| (about, content.as_str(), origin));
+        let held_back = self.hold_back_from_clone(copies, &target.namespace);
+        let target = &held_back.exclude_from(target);
+        let sources = BTreeSet::from_iter(origins);
         let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
         let names: Vec<_> = names.iter().collect();
         let mut result = TransferResult {
@@ -262,6 +276,7 @@ impl Configs {
             let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
             self.write_batch(next.into_iter(), target, &mut result).await;
         }
+        held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
     }
 

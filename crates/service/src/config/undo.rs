@@ -87,12 +87,14 @@ fn skip_outdated_gray_versions(changes_by_version: &mut ChangesByVersion) {
 }
 
 impl Configs {
-    /// The release that reverts the config changes of these releases, in one namespace or in all. Blocks the thread.
+    /// The release that reverts the config changes of these releases, in one namespace or in all. `has_providers` says
+    /// whether a config stores a version of an MCP server or agent that applications run. Blocks the thread.
     pub(crate) fn plan_undo(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
+        has_providers: impl Fn(&ConfigKey) -> bool,
     ) -> Result<ConfigUndoPlan> {
         let (mut changes_by_version, rotated_secrets) = self.collect_version_changes(namespace, ids)?;
         let kept_grays = self.protect_gray_versions(&mut changes_by_version);
@@ -116,9 +118,17 @@ impl Configs {
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
         let is_ai_config = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
-        let skips_ai_configs = changes_by_version
-            .iter()
-            .any(|((key, _), version_changes)| version_changes.is_superseded && is_ai_config(key));
+        // Starting an application whose version already exists writes nothing, so the history does not show it.
+        let deletes_running_version =
+            |row: &ConfigHistoryRow| row.operation == Operation::Insert && has_providers(&row.key);
+        let skips_ai_configs = changes_by_version.iter().any(|((key, _), version_changes)| {
+            is_ai_config(key)
+                && (version_changes.is_superseded
+                    || version_changes
+                        .first
+                        .as_ref()
+                        .is_some_and(deletes_running_version))
+        });
         // Versions with secrets come first: they take their pins from versions that later steps may replace.
         let mut changes_by_version = Vec::from_iter(changes_by_version);
         let restores_pins = |row: &ConfigHistoryRow| {

@@ -8,6 +8,7 @@ pub(super) mod dubbo_mapping;
 pub(super) mod gray_versions;
 pub(super) mod item_sync;
 pub(super) mod local_items;
+pub(super) mod mcp_namesakes;
 pub(super) mod moved_instances;
 pub(super) mod namespaces;
 pub(super) mod persistent_instances;

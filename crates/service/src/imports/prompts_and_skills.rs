@@ -1,5 +1,6 @@
 //! Imports prompts and skills, version by version.
 
+use super::ai_entries::kept;
 use super::{ImportOptions, ImportStep, Importer, ItemImportResult, Outcome};
 use domain::ai::copy::ExportedAiVersion;
 use domain::model::Md5;
@@ -11,6 +12,11 @@ impl Importer {
         it: ExportedAiVersion,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
+        if !options.ignores_base
+            && let Some(reason) = self.sync.resources.reverted_withdrawal(&it)
+        {
+            return Ok(kept(reason));
+        }
         let differences = self
             .sync
             .resources

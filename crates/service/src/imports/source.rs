@@ -267,7 +267,7 @@ impl ImportSource {
                     read_blocking(out, move |each| read_directory(&path, &namespace, each)).await
                 }
                 PathKind::Zip => {
-                    read_blocking(out, move |each| read_archive(&path, &namespace, false, each)).await
+                    read_blocking(out, move |each| read_archive(&path, &namespace, false, &[], each)).await
                 }
                 PathKind::Dump => {
                     let dump = load_dump(open_file(&path)?, options, node).await?;

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::{ImportOptions, Importer, ItemImportResult, Outcome};
 use crate::base::blocking::read_storage;
 use crate::follow::{BasesByItem, RegistryBaseStore, guarded_caller};
-use domain::config::VersionSelector;
+use domain::config::{Entry, VersionSelector};
 use domain::follow::{
     Field, Fingerprint, ItemBase, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncKeyRange,
     SyncSide, resembling_registries,
@@ -33,6 +33,13 @@ impl Tracking {
 
     pub(super) async fn finish(self) -> Result<()> {
         self.bases.store(self.unstored.into_inner()).await.map(drop)
+    }
+
+    /// Whether a local config has the content that it had when it was last imported or synced.
+    pub(super) fn is_as_synced(&self, config: &Entry) -> bool {
+        let bases = self.known.get(&SyncKey::Config(config.key.clone()));
+        let synced = bases.and_then(|bases| bases.own.synced.as_ref());
+        synced.is_some_and(|synced| synced.local.md5 == config.md5)
     }
 
     /// Whether another command may have synced the item after this import began to read its source.

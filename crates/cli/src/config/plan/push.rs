@@ -1,15 +1,17 @@
 //! The plan for a directory, which `rnacos config push` publishes and `rnacos config diff` prints.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use super::{DesiredConfig, PlanOptions, PublishPlan, execute_plan};
 use crate::arguments::config::ExcludePatterns;
 use crate::config::directory::server_state::{ServerState, Tracking};
 use crate::config::directory::state_file::{PulledConfig, StateFile};
-use crate::output::{format_count, result_json, warn};
+use crate::output::{format_count, result_json, sanitize_line, warn};
 use crate::{CommandResult, Context, Exit, Failure, Output};
 use client::{Client, ReleaseOptions};
+use domain::ai::entries::own_addresses;
+use domain::ai::entry_copy::describe_addresses;
 use domain::config::push::{AdoptedRevision, AdoptionRequest, ConfigRevision};
 use domain::model::Md5;
 use domain::state::BATCH_STEPS_MAX;
@@ -72,6 +74,7 @@ impl PushPlan {
         let mut plan =
             PublishPlan::from_listing(context, namespace, server.configs, configs, prune, options.at_ms)
                 .await?;
+        source.notes.push_str(&plan.describe_ai_addresses());
         plan.push = Some(PushBase {
             dir: source.dir.to_owned(),
             is_flat: source.is_flat,
@@ -185,6 +188,24 @@ impl PushSource<'_> {
 }
 
 impl PublishPlan {
+    /// Returns a line for each version of an MCP server or agent that would be published with addresses.
+    fn describe_ai_addresses(&self) -> String {
+        let mut lines = String::new();
+        for config in self.published() {
+            let addresses = BTreeSet::from_iter(own_addresses(&config.group, &config.content));
+            if !addresses.is_empty() {
+                let line = format!(
+                    "! {} gives clients {}",
+                    config.name(),
+                    describe_addresses(&addresses)
+                );
+                lines.push_str(&sanitize_line(&line));
+                lines.push('\n');
+            }
+        }
+        lines
+    }
+
     /// The revisions that no push has made, although the directory matches them.
     fn adoptable(
         &self,

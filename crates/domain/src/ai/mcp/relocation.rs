@@ -59,7 +59,7 @@ pub fn set_original_namespace(server: &mut JsonObject, namespace: &NamespaceId) 
 }
 
 /// Returns the namespace in which the MCP server specification was originally stored.
-fn original_namespace(server: &JsonObject) -> Option<NamespaceId> {
+pub(in crate::ai) fn original_namespace(server: &JsonObject) -> Option<NamespaceId> {
     if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }

@@ -74,7 +74,12 @@ impl Resource {
 impl AiResourceWrite {
     /// Whether the write contains fields that need [`Feature::AiRollbacks`](crate::state::Feature::AiRollbacks).
     pub fn records_rollback(&self) -> bool {
+        let has_reverted_label = self
+            .resource
+            .iter()
+            .any(|resource| !resource.reverted_labels.is_empty());
         let mut versions = self.resource.iter().flat_map(|resource| &resource.versions);
-        versions.any(|stored| stored.rolled_back_by.is_some() || stored.is_rollback_draft)
+        has_reverted_label
+            || versions.any(|stored| stored.rolled_back_by.is_some() || stored.is_rollback_draft)
     }
 }

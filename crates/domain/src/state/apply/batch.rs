@@ -44,6 +44,12 @@ impl State {
             |key| self.current_config_versions(pending, key),
             |position| allocate_ids(index, position as u64),
         );
+        let decided = decided.and_then(|decided| {
+            if Feature::UniqueMcpNames.is_enabled_at_level(self.level) {
+                self.reader.check_mcp_names(&pending.mcp_names, &steps)?;
+            }
+            Ok(decided)
+        });
         let decided = match decided {
             Ok(decided) => decided,
             Err((position, reason)) => {

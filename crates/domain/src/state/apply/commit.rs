@@ -27,6 +27,7 @@ impl State {
             mut configs,
             grays,
             heads,
+            mcp_names,
             namespaces,
             access,
             sync_task,
@@ -72,6 +73,7 @@ impl State {
         if proposals_changed {
             self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         }
+        self.reader.set_mcp_names(mcp_names);
         self.reader
             .publish_changes(configs, grays, namespaces, access, point.id.index, self.level);
         done.applied.extend(part.applied);

@@ -6,7 +6,8 @@ use raft::Index;
 
 use super::history::{append_history, append_or_replace_repetition};
 use super::{ApplyError, PendingChanges, allocate_ids};
-use crate::config::batch::StoredConfigVersions;
+use crate::ai::mcp::MCP_SUMMARY_GROUP;
+use crate::config::batch::{BatchStepError, StoredConfigVersions};
 use crate::config::change::{self, VersionsAfterChange, VersionsBeforeChange};
 use crate::config::provenance::Provenance;
 use crate::config::{
@@ -19,6 +20,7 @@ use crate::state::State;
 use crate::state::audit;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
+use crate::state::mcp_names;
 use crate::state::outcome::Outcome;
 use crate::state::row_codec;
 
@@ -42,6 +44,12 @@ impl State {
             Err(change::PublishRejection::Gray(error)) => return Ok(Outcome::GrayRefused(error)),
             Err(change::PublishRejection::Secret(error)) => return Ok(Outcome::SecretRefused(error)),
         };
+        if Feature::UniqueMcpNames.is_enabled_at_level(self.level)
+            && self.reader.takes_mcp_name(&pending.mcp_names, publish)
+        {
+            let reason = BatchStepError::NameTaken;
+            return Ok(Outcome::BatchRefused { position: 0, reason });
+        }
         self.release_secret_versions(pending, &publish.key, &publish.secrets)?;
         let id = edit.history.config_id;
         let outcome = match edit.history.operation {
@@ -209,11 +217,13 @@ impl State {
                 pending.digest += Digest::of_config(&detail.entry);
                 let row = row_codec::encode_config(&detail);
                 row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
+                pending.record_mcp_name(&key, Some(&detail.entry.content));
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
             VersionsAfterChange::NoStable => {
                 after.stable = None;
                 pending.batch.delete(row_codec::CONFIGS, key.as_bytes());
+                pending.record_mcp_name(&key, None);
                 pending.configs.insert(key.clone(), None);
             }
             VersionsAfterChange::Gray(version, all) => {
@@ -243,6 +253,15 @@ impl State {
             });
         }
         Ok(())
+    }
+}
+
+impl PendingChanges {
+    fn record_mcp_name(&mut self, key: &ConfigKey, content: Option<&[u8]>) {
+        if key.group() == MCP_SUMMARY_GROUP {
+            self.mcp_names
+                .insert(key.clone(), mcp_names::name_in(key, content));
+        }
     }
 }
 

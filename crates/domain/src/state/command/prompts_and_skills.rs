@@ -1,5 +1,7 @@
 //! Changes of prompts and skills, and their encoding in the log.
 
+use std::collections::BTreeMap;
+
 use proto::command as wire;
 
 use super::CommandError;
@@ -65,9 +67,9 @@ pub(in crate::state) fn resource_to_wire(resource: &Resource) -> wire::Resource 
         owner,
         tags,
         labels,
+        reverted_labels,
         versions,
     } = resource;
-    let labels = labels.iter();
     wire::Resource {
         revision: *revision,
         description: description.to_string(),
@@ -75,9 +77,8 @@ pub(in crate::state) fn resource_to_wire(resource: &Resource) -> wire::Resource 
         public: *is_public,
         owner: owner.to_string(),
         tags: tags.iter().map(ToString::to_string).collect(),
-        labels: labels
-            .map(|(label, version)| (label.to_string(), version.to_string()))
-            .collect(),
+        labels: labels_to_wire(labels),
+        reverted_labels: labels_to_wire(reverted_labels),
         versions: versions.iter().map(version_to_wire).collect(),
     }
 }
@@ -86,7 +87,6 @@ pub(in crate::state) fn resource_from_wire(resource: wire::Resource) -> Result<R
     if resource.versions.len() > VERSIONS_MAX {
         return Err(CommandError::Malformed("too many versions of a prompt or skill"));
     }
-    let labels = resource.labels.into_iter();
     let versions = resource.versions.into_iter();
     Ok(Resource {
         revision: resource.revision,
@@ -95,11 +95,24 @@ pub(in crate::state) fn resource_from_wire(resource: wire::Resource) -> Result<R
         is_public: resource.public,
         owner: resource.owner.into(),
         tags: resource.tags.into_iter().map(String::into_boxed_str).collect(),
-        labels: labels
-            .map(|(label, version)| (label.into(), version.into()))
-            .collect(),
+        labels: labels_from_wire(resource.labels),
+        reverted_labels: labels_from_wire(resource.reverted_labels),
         versions: versions.map(version_from_wire).collect::<Result<_, _>>()?,
     })
+}
+
+fn labels_to_wire(labels: &BTreeMap<Box<str>, Box<str>>) -> BTreeMap<String, String> {
+    let labels = labels.iter();
+    labels
+        .map(|(label, version)| (label.to_string(), version.to_string()))
+        .collect()
+}
+
+fn labels_from_wire(labels: BTreeMap<String, String>) -> BTreeMap<Box<str>, Box<str>> {
+    let labels = labels.into_iter();
+    labels
+        .map(|(label, version)| (label.into(), version.into()))
+        .collect()
 }
 
 fn version_to_wire(stored: &StoredVersion) -> wire::ResourceVersion {

@@ -10,6 +10,7 @@ use crate::proposal::ProposedChange;
 use crate::state::Feature;
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
+use crate::state::mcp_names::NameChanges;
 use crate::state::outcome::Outcome;
 use crate::state::row_codec;
 
@@ -95,6 +96,10 @@ impl Reader {
                 |position| allocate_ids(self.applied_index(), position as u64),
             )
             .err()
+            .or_else(|| {
+                let taken = self.check_mcp_names(&NameChanges::new(), steps).err();
+                taken.filter(|_| self.has_feature(Feature::UniqueMcpNames))
+            })
         };
         match command {
             Command::ConfigPut(publish) => {
@@ -102,6 +107,7 @@ impl Reader {
                 find_rejection(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
                     BatchStepError::Secret(error) => Outcome::SecretRefused(error),
+                    BatchStepError::NameTaken => Outcome::BatchRefused { position: 0, reason },
                     BatchStepError::PreconditionFailed | BatchStepError::TooLarge => Outcome::CasMismatch,
                 })
             }

@@ -29,10 +29,15 @@ impl SyncWorker {
         let namespaces = self.lock_sync_state().namespaces.clone();
         let mut failures = Vec::new();
         let mut skipped = vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)];
-        let mut secret_notices = Vec::new();
+        let mut config_notices = Vec::new();
         for namespace in &namespaces {
-            secret_notices.extend(self.sync_secrets(client, namespace).await?);
-            secret_notices.truncate(REPORTED_NAMES_MAX);
+            config_notices.extend(self.sync_secrets(client, namespace).await?);
+            config_notices.extend(
+                self.dependencies
+                    .follow
+                    .describe_mcp_namesakes(|id| id == namespace),
+            );
+            config_notices.truncate(REPORTED_NAMES_MAX);
             for kind in Kind::ALL {
                 let compared = self
                     .sync_ai_resources_of_kind(client, kind, namespace, &mut failures)
@@ -62,7 +67,7 @@ impl SyncWorker {
             .iter()
             .map(ToString::to_string)
             .chain(nacos_notice)
-            .chain(secret_notices)
+            .chain(config_notices)
             .collect();
         Ok(())
     }

@@ -152,6 +152,7 @@ impl SyncedKind for RemoteConfigs {
             let keys: HashSet<_> = listed.iter().map(|item| &item.key).collect();
             backlog.equal.retain(|key| keys.contains(key));
             worker.forget_unlisted(backlog, |key| keys.contains(key));
+            worker.forget_mcp_namesakes(|key| keys.contains(key));
         }
         let synced = worker
             .sync_listed(&mut context.pool, backlog, listed, confirmed_removals)

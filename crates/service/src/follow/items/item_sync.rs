@@ -213,6 +213,10 @@ impl SyncWorker {
             is_undecided: comparison.decision.base.undecided.is_some(),
             base: None,
         };
+        if self.skips_mcp_namesake(client, &comparison).await? {
+            attempt.difference = None;
+            return Ok(attempt);
+        }
         if comparison.decision.hold == Some(Hold::LocalOnly)
             && matches!(allowed_writes, AllowedWrites::Copy(_))
         {

@@ -23,7 +23,8 @@ impl RegistrySync {
         let excluded = self.describe_excluded_configs(|namespace| task.includes_namespace(namespace));
         let with_advice =
             |line: String| format!("{line}; check whether it was changed in the remote registry");
-        excluded.into_iter().map(with_advice).collect()
+        let namesakes = self.describe_mcp_namesakes(|namespace| task.includes_namespace(namespace));
+        excluded.into_iter().map(with_advice).chain(namesakes).collect()
     }
 
     fn describe_excluded_configs(&self, includes: impl Fn(&NamespaceId) -> bool) -> Vec<String> {
