@@ -12,6 +12,7 @@ pub mod log_codec;
 pub mod mark;
 pub mod names;
 pub mod naming_frame;
+pub mod promotion;
 pub mod raft_steps;
 pub mod scanner;
 pub mod secrets;
@@ -78,6 +79,7 @@ targets! {
     mark 6_000,
     names 6_000,
     naming_frame 20_000,
+    promotion 4_000,
     raft_steps 4_000,
     scanner 4_000,
     secrets 4_000,

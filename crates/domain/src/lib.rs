@@ -10,6 +10,7 @@ pub mod application_data;
 pub mod archive;
 pub mod config;
 pub mod distro;
+pub mod environment_keys;
 pub mod follow;
 pub mod injected_bugs;
 pub mod kinds;

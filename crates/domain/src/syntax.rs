@@ -7,6 +7,7 @@
 //!
 //! A check takes less than 50 ms per megabyte, for any input.
 
+pub mod outline;
 mod properties;
 pub mod reference_position;
 mod rules;

@@ -7,6 +7,7 @@
 //!
 //! Both work without recursion, and in time linear in the input length.
 
+pub(super) mod outline;
 mod parser;
 mod scanner;
 
@@ -19,6 +20,8 @@ struct SourcePosition {
     line: usize,
     /// Zero-based column.
     column: usize,
+    /// Number of characters before it.
+    offset: usize,
 }
 
 impl SourcePosition {

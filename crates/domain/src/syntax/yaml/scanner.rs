@@ -30,7 +30,8 @@ pub(super) enum Style {
     /// Single-quoted; the span excludes the quotes.
     Single,
     Double,
-    /// A block scalar, or a multi-line scalar.
+    /// A block scalar, or a multi-line scalar. The span of a block scalar is from its first content line, without
+    /// the indentation, to the end of its last one.
     Long,
 }
 
@@ -623,6 +624,7 @@ impl<'a> Scanner<'a> {
         let place = self.position;
         self.advance_chars(1);
         let given = self.scan_block_indicators()?;
+        let mut end = self.at;
         self.scan_rest_of_line()?;
         let least = usize::try_from(self.indent + 1).unwrap_or_default().max(1);
         let indent = match given {
@@ -630,13 +632,18 @@ impl<'a> Scanner<'a> {
             None => self.scan_block_indentation().max(least),
         };
         self.skip_block_breaks(indent);
+        let begin = self.at;
         while self.position.column == indent && self.peek_char(0) != END_OF_INPUT {
             self.skip_line();
+            end = self.at;
             self.skip_line_break();
             self.skip_block_breaks(indent);
         }
-        self.tokens
-            .push_back((Token::Scalar(Style::Long, Span::default()), place));
+        let span = Span {
+            begin: begin.min(end),
+            end,
+        };
+        self.tokens.push_back((Token::Scalar(Style::Long, span), place));
         Ok(())
     }
 
@@ -833,6 +840,7 @@ impl<'a> Scanner<'a> {
                 return;
             };
             self.at += 1;
+            self.position.offset = self.at;
             if is_line_break(found) && !(found == '\r' && matches!(self.peek_char(0), '\n' | END_OF_INPUT)) {
                 self.position.line += 1;
                 self.position.column = 0;
