@@ -5,6 +5,7 @@ mod ai;
 mod dry_runs;
 mod edit_bases;
 mod namespaces;
+mod promotion;
 mod undo;
 
 use serde_json::{Value, json};

@@ -10,6 +10,7 @@ pub mod audit;
 pub mod clients;
 pub mod configs;
 pub mod listeners;
+pub mod promotion;
 pub mod proposals;
 pub mod releases;
 pub mod services;

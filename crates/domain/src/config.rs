@@ -42,6 +42,7 @@ pub use gray::{
 pub(crate) use history::CHANGE_POSITION_BITS;
 pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
 pub use md5_snapshot::ConfigVersionMd5s;
+pub use published_version::{AttributeValues, attribute_values};
 pub use rotation::Rotation;
 pub use search::{Pattern, Query, has_searchable_content};
 pub use stable_version::{ConfigId, Entry, EntryWithAuthor, PackedHistoryRange};

@@ -223,7 +223,7 @@ pub struct Settings {
     /// Colour of the namespace.
     pub colour: Option<Colour>,
     /// Property keys within config content whose values are environment-specific, such as database addresses. They keep
-    /// their values when the console copies content from another environment.
+    /// their values when configs are promoted or cloned from another namespace.
     pub may_differ: BTreeSet<String>,
 }
 

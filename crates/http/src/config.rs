@@ -14,6 +14,7 @@ mod import_export;
 pub(crate) mod listener;
 mod metadata;
 pub(super) mod openapi;
+mod promotion;
 mod proposals;
 mod publishing;
 mod pushes;
@@ -40,6 +41,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     history_v3::ROUTE_TABLE,
     listener::ROUTE_TABLE,
     metadata::ROUTE_TABLE,
+    promotion::ROUTE_TABLE,
     proposals::ROUTE_TABLE,
     pushes::ROUTE_TABLE,
     releases::ROUTE_TABLE,

@@ -12,6 +12,7 @@ mod injected_bugs;
 pub mod listen;
 mod listeners;
 pub mod preview;
+pub mod promotion;
 mod publish_request;
 pub mod rejected_polls;
 mod rollback;

@@ -134,6 +134,9 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     api.call_with_body("createAdminRelease", "dryRun=true", changes.clone())
         .await;
     api.call_with_body("createRelease", "", changes).await;
+    let promotion = json!({"sourceNamespaceId": "public", "targetNamespaceId": "prod"});
+    api.call_with_body("planPromotion", "", promotion.clone()).await;
+    api.call_with_body("planAdminPromotion", "", promotion).await;
     let released = api
         .call_with_body("createRelease", "", json!({"changes": [change("", "b", "x")]}))
         .await;

@@ -368,6 +368,13 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         "/v3/console/rnacos/configs/mapping",
         vec![case("groupName=g&dataId=a", 400, "content")],
     );
+    for promotion in [
+        "/v3/admin/rnacos/configs/promotion",
+        "/v3/console/rnacos/configs/promotion",
+    ] {
+        let cases = vec![case("", 400, "the request body must be a JSON promotion request")];
+        row("POST", promotion, cases);
+    }
     for releases in ["/v3/admin/rnacos/releases", "/v3/console/rnacos/releases"] {
         row(
             "POST",

@@ -106,8 +106,15 @@ pub struct EnvironmentRowJson<'a> {
     pub data_id: &'a str,
     /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
     pub state: Option<&'a str>,
-    /// Whether the contents differ.
+    /// Whether the contents differ, other than in environment-specific keys.
     pub differs: bool,
+    /// Whether the contents differ only in environment-specific keys, so that a promotion to a later namespace would
+    /// change nothing.
+    #[serde(default)]
+    pub differs_in_environment_keys: bool,
+    /// The keys that differ as intended, if the cells have their contents.
+    #[serde(default)]
+    pub environment_keys: Vec<String>,
     /// Whether a namespace does not have the config.
     pub is_missing: bool,
     /// Indexes of the namespaces in which the user may not read the config.

@@ -63,9 +63,10 @@ impl PublishedVersion {
 }
 
 /// The attributes of a config and the rule of a gray version, keyed by publish parameter name.
-pub(crate) type AttributeValues = [(&'static str, String); 11];
+pub type AttributeValues = [(&'static str, String); 11];
 
-pub(crate) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
+/// The values that identify the attributes of a version. An empty value stands for none.
+pub fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
     // Destructure without `..`, so that adding an attribute causes a compile error here.
     let Attributes {
         kind,

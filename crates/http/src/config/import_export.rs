@@ -21,10 +21,12 @@ use crate::routes::{Api, Call, Route, route_table};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
+use domain::environment_keys::Marks;
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::config::import_export::{ImportConflictPolicy, ImportItem, ImportTarget, TransferResult};
+use rnacos_service::config::promotion::confirmed_keys;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -125,6 +127,7 @@ fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<Import
         namespace,
         policy,
         excluded: excluded.split(',').map(str::to_owned).collect(),
+        confirmed_keys: Arc::default(),
         caller,
         source_user: call
             .params
@@ -362,6 +365,13 @@ fn clone_target_and_source<'a>(
     }
 }
 
+fn parse_confirmed_keys(params: &Params<'_>) -> Result<Marks> {
+    let name = "confirmedKeys";
+    let keys: Vec<String> = serde_json::from_str(params.get(name).unwrap_or("[]"))
+        .map_err(|error| Error::Invalid(format!("{name} must be a JSON array: {error}")))?;
+    confirmed_keys(&keys)
+}
+
 /// Copies configs to a namespace.
 pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let name = match call.route.api {
@@ -371,7 +381,10 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let (source, into) = clone_target_and_source(&call.params, call.route.dialect);
     let into = validate_namespace(Some(into.ok_or(Error::missing_parameter(name))?))?;
-    let target = parse_import_target(&call, into)?;
+    let target = ImportTarget {
+        confirmed_keys: Arc::new(parse_confirmed_keys(&call.params)?),
+        ..parse_import_target(&call, into)?
+    };
     let dialect = call.route.dialect;
     let chosen: Vec<ClonedConfigJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(

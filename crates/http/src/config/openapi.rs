@@ -8,6 +8,7 @@ use crate::openapi::{
     CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters,
     v3_json,
 };
+use domain::api::promotion::{PromotionPlan, PromotionRequest};
 use domain::api::proposals::SavedProposalJson;
 use domain::config::push::{AdoptionRequest, ConflictRequest, PushConflict, RevisionList};
 use domain::config::rollback::RollbackPlan;
@@ -74,6 +75,12 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Like `planRollback`, in the admin API.
     Get "/v3/admin/rnacos/releases/rollback" planAdminRollback [CONFIG_KEY_PARAMETERS, ROLLBACK_PARAMETERS] => v3_json::<RollbackPlan>();
+
+    /// Plans the promotion or cloning of configs, and writes nothing. `createRelease` publishes the planned changes.
+    Post "/v3/console/rnacos/configs/promotion" planPromotion (PromotionRequest) => v3_json::<PromotionPlan>();
+
+    /// Like `planPromotion`, in the admin API.
+    Post "/v3/admin/rnacos/configs/promotion" planAdminPromotion (PromotionRequest) => v3_json::<PromotionPlan>();
 
     /// Returns the content that a promotion gives to a Dubbo mapping, or null if the config is not one.
     Get "/v3/console/rnacos/configs/mapping" getPromotedMapping [CONFIG_KEY_PARAMETERS] {

@@ -12,7 +12,7 @@ use domain::follow::{is_mapping_name, keep_providers};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 use rnacos_service::config::environments::{
-    ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
+    ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentMarks, EnvironmentRow,
 };
 use rnacos_service::search_pattern::SearchPattern;
 
@@ -25,6 +25,9 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 /// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without
 /// content.
 const CONTENTS_BYTES_MAX: usize = 4 << 20;
+
+/// Maximum number of environment-specific keys that are listed for one config.
+const LISTED_KEYS_MAX: usize = 1_000;
 
 const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
     ("same", ContentComparison::Same),
@@ -73,7 +76,9 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
         },
     };
     call.reply_with_list(move |services, list| {
-        let found = services.configs.compare_environments(&namespaces, &wanted, page);
+        let found = services
+            .configs
+            .compare_environments(&namespaces, &wanted, page)?;
         let room = Cell::new(if with_text { CONTENTS_BYTES_MAX } else { 0 });
         list.reply(EnvironmentsJson {
             namespaces: namespaces.iter().map(|(id, _)| id.as_public_str()).collect(),
@@ -82,20 +87,25 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
             missing: found.missing,
             unequal: found.unequal,
             unknown: found.unknown,
-            configs: PageJson::with_lazy_items(&found.page, |row| config_row_json(row, &room)),
+            configs: PageJson::with_lazy_items(&found.page, |row| config_row_json(row, &found.marks, &room)),
         })
     })
 }
 
 /// Renders one config row as JSON. `room` is the remaining budget for contents, in bytes.
-fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
+fn config_row_json<'a>(
+    row: &'a EnvironmentRow,
+    marks: &EnvironmentMarks,
+    room: &Cell<usize>,
+) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
     let state = COMPARISON_NAMES.iter().find(|(_, one)| *one == agreement);
     let key = row.first_config().map(|entry| &entry.key);
+    let needs_contents = agreement != ContentComparison::Same || row.differs_in_environment_keys;
     let cells = row.cells.iter().map(|entry| {
         entry.as_ref().map(|entry| {
             let rest = room.get().checked_sub(entry.content.len());
-            let text = rest.filter(|_| agreement != ContentComparison::Same).map(|rest| {
+            let text = rest.filter(|_| needs_contents).map(|rest| {
                 room.set(rest);
                 String::from_utf8_lossy(&entry.content)
             });
@@ -108,6 +118,13 @@ fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> Environme
             }
         })
     });
+    let cells = Vec::from_iter(cells);
+    let has_contents = cells.iter().flatten().all(|cell| cell.content.is_some());
+    let mut environment_keys = Vec::new();
+    if has_contents && row.has_different_md5() {
+        environment_keys = marks.intended_differences(row);
+        environment_keys.truncate(LISTED_KEYS_MAX);
+    }
     EnvironmentRowJson {
         group_name: key.map_or("", |key| key.group()),
         data_id: key.map_or("", |key| key.data_id()),
@@ -115,7 +132,9 @@ fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> Environme
         differs: row.has_different_content(),
         is_missing: agreement == ContentComparison::Missing,
         unreadable: Cow::Borrowed(&row.unreadable),
-        cells: cells.collect(),
+        differs_in_environment_keys: row.differs_in_environment_keys,
+        environment_keys,
+        cells,
     }
 }
 

@@ -236,9 +236,9 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "colour": String,
             "Colour of the namespace in the console (see `Colour`). An empty value removes it.";
         Optional "allow": JsonEncoded<BTreeSet<String>>,
-            "A JSON array of config keys to add to the expected differences between namespaces.";
+            "A JSON array of config keys to mark as environment-specific.";
         Optional "forbid": JsonEncoded<BTreeSet<String>>,
-            "A JSON array of config keys to remove from the expected differences between namespaces.";
+            "A JSON array of config keys that are no longer environment-specific.";
     } => v3_json::<bool>();
 
     /// Counts the stored items of each kind in a namespace.

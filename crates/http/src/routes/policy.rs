@@ -46,6 +46,8 @@ pub(crate) enum Policy {
     ConsolePort,
     /// Does not count as a write, although it is not a GET route.
     LongPoll,
+    /// Only reads, although its request has a body.
+    ReadOnly,
     /// A parameter can make it a bulk change, which must first catch up with the leader.
     BulkByFlag,
     /// Accepts a file that is too large for memory.

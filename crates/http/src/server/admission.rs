@@ -75,7 +75,8 @@ pub(super) fn admission_client_key(request: &crate::request::Request) -> Client 
 
 /// True for routes that write.
 pub(super) fn is_write(route: &Route) -> bool {
-    route.method != Verb::Get && route.access != RouteAccess::Open && !route.has(Policy::LongPoll)
+    let is_read = route.method == Verb::Get || route.has(Policy::LongPoll) || route.has(Policy::ReadOnly);
+    !is_read && route.access != RouteAccess::Open
 }
 
 fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {

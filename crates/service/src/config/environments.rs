@@ -5,11 +5,14 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::Configs;
+use super::promotion::content_of;
 use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::ai::config_ownership::is_internal_ai_config;
 use domain::config::{Entry, Query};
+use domain::environment_keys::{Content, Marks, intended_differences, merge};
 use domain::model::{NamespaceId, Page, PageRequest};
+use engine::error::Result;
 
 /// Maximum number of namespaces in one comparison; a wider table would be unreadable.
 pub const ENVIRONMENTS_MAX: usize = 12;
@@ -17,7 +20,7 @@ pub const ENVIRONMENTS_MAX: usize = 12;
 /// How the content of a config compares across the namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentComparison {
-    /// Every namespace has the same content.
+    /// Every namespace has the same content, except for environment-specific keys.
     Same,
     /// The content differs, and the config is not known to be missing from any namespace.
     Differs,
@@ -36,6 +39,42 @@ pub struct EnvironmentRow {
     pub cells: Vec<Option<Arc<Entry>>>,
     /// Positions of the namespaces in which the client may not read the config, regardless of whether it exists there.
     pub unreadable: Vec<usize>,
+    /// Whether the contents differ, but promoting each of them to the later namespaces would change none.
+    pub differs_in_environment_keys: bool,
+}
+
+/// The environment-specific keys of the compared namespaces.
+#[derive(Clone, Debug)]
+pub struct EnvironmentMarks {
+    /// The marks of each namespace.
+    own: Vec<Marks>,
+    /// The marks of each namespace together with those of each other one.
+    pairs: Vec<Vec<Marks>>,
+}
+
+impl EnvironmentMarks {
+    /// The keys of a config that differ between the namespaces as intended.
+    pub fn intended_differences(&self, row: &EnvironmentRow) -> Vec<String> {
+        row.with_contents(|contents| {
+            let with_marks = contents
+                .iter()
+                .map(|(position, content)| (*content, &self.own[*position]));
+            intended_differences(&Vec::from_iter(with_marks))
+        })
+    }
+
+    fn is_promoted_everywhere(&self, row: &EnvironmentRow) -> bool {
+        row.with_contents(|contents| {
+            contents.iter().enumerate().all(|(index, (from, source))| {
+                contents[index + 1..].iter().all(|(to, target)| {
+                    source.text == target.text
+                        || merge(*source, Some(*target), &self.pairs[*from][*to], &[])
+                            .content
+                            .is_ok_and(|content| content == target.text)
+                })
+            })
+        })
+    }
 }
 
 impl EnvironmentRow {
@@ -53,8 +92,14 @@ impl EnvironmentRow {
         }
     }
 
-    /// Whether the content differs between the namespaces that have the config.
+    /// Whether the content differs between the namespaces that have the config, other than in environment-specific
+    /// keys.
     pub fn has_different_content(&self) -> bool {
+        self.has_different_md5() && !self.differs_in_environment_keys
+    }
+
+    /// Whether the content differs in any way between the namespaces that have the config.
+    pub fn has_different_md5(&self) -> bool {
         let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
         texts.any(|md5| Some(md5) != first)
@@ -63,6 +108,19 @@ impl EnvironmentRow {
     /// The config in the first namespace that has it.
     pub fn first_config(&self) -> Option<&Arc<Entry>> {
         self.cells.iter().flatten().next()
+    }
+
+    /// Calls `read` with each content and the position of its namespace.
+    fn with_contents<T>(&self, read: impl FnOnce(&[(usize, Content<'_>)]) -> T) -> T {
+        let cells = self.cells.iter().enumerate();
+        let entries = cells.filter_map(|(position, cell)| Some((position, cell.as_deref()?)));
+        let texts =
+            entries.map(|(position, entry)| (position, entry, String::from_utf8_lossy(&entry.content)));
+        let texts = Vec::from_iter(texts);
+        let contents = texts
+            .iter()
+            .map(|(position, entry, text)| (*position, content_of(&entry.key, &entry.attributes, text)));
+        read(&Vec::from_iter(contents))
     }
 }
 
@@ -95,17 +153,23 @@ pub struct EnvironmentComparison {
     pub unequal: usize,
     /// Number of configs that cannot be compared because the client may not read them in some namespaces.
     pub unknown: usize,
+    /// The environment-specific keys that the comparison has respected.
+    pub marks: EnvironmentMarks,
 }
 
 impl Configs {
     /// Compares the configs in the given namespaces that match the filter and that the client may see. This visits
     /// every config, so call it from a blocking thread.
+    ///
+    /// # Errors
+    /// The stored environment-specific keys cannot be read.
     pub fn compare_environments(
         &self,
         namespaces: &[(NamespaceId, VisibilityFilter)],
         wanted: &EnvironmentFilter,
         page: PageRequest,
-    ) -> EnvironmentComparison {
+    ) -> Result<EnvironmentComparison> {
+        let marks = self.environment_marks(namespaces)?;
         let mut all = Vec::new();
         for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
             self.state
@@ -129,7 +193,8 @@ impl Configs {
         let mut unknown = 0;
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
-            let row = build_environment_row(places, namespaces);
+            let mut row = build_environment_row(places, namespaces);
+            row.differs_in_environment_keys = row.has_different_md5() && marks.is_promoted_everywhere(&row);
             let is = |one: ContentComparison| match one {
                 ContentComparison::Differs if wanted.is_overlapping => row.has_different_content(),
                 ContentComparison::Unequal => matches!(
@@ -147,14 +212,29 @@ impl Configs {
                 shown.push(row);
             }
         }
-        EnvironmentComparison {
+        Ok(EnvironmentComparison {
             page: page.paginate(shown),
             same,
             differing,
             missing,
             unequal,
             unknown,
-        }
+            marks,
+        })
+    }
+
+    fn environment_marks(&self, namespaces: &[(NamespaceId, VisibilityFilter)]) -> Result<EnvironmentMarks> {
+        let keys = namespaces
+            .iter()
+            .map(|(namespace, _)| self.environment_keys(namespace));
+        let keys = keys.collect::<Result<Vec<_>>>()?;
+        let pairs = keys
+            .iter()
+            .map(|own| keys.iter().map(|other| Marks::new(own.union(other))).collect());
+        Ok(EnvironmentMarks {
+            own: keys.iter().map(Marks::new).collect(),
+            pairs: pairs.collect(),
+        })
     }
 }
 
@@ -179,7 +259,11 @@ fn build_environment_row(
         }
         cells.push(found.map(|(_, entry)| Arc::clone(entry)));
     }
-    EnvironmentRow { cells, unreadable }
+    EnvironmentRow {
+        cells,
+        unreadable,
+        differs_in_environment_keys: false,
+    }
 }
 
 fn compare_by_name(one: &Entry, other: &Entry) -> Ordering {

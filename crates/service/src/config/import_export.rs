@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, Write};
+use std::sync::Arc;
 
 use futures_util::future::join_all;
 use serde::Serialize;
@@ -18,9 +19,11 @@ use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp;
+use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
+use domain::environment_keys::Marks;
 use domain::kinds::CopyOperation;
 use domain::model::{ConfigKey, NamespaceId, Reason, reserved_names};
 use engine::error::{Error, Result};
@@ -60,6 +63,8 @@ pub struct ImportTarget {
     pub policy: ImportConflictPolicy,
     /// Configs that are skipped regardless of the policy, each as `GROUP/DATA_ID`.
     pub excluded: HashSet<String>,
+    /// Environment-specific keys for which a clone may get the value of its source.
+    pub confirmed_keys: Arc<Marks>,
     /// The caller, including its release options.
     pub caller: Caller,
     /// The author to record if the caller is not authenticated.
@@ -120,6 +125,9 @@ pub struct TransferResult {
 
 /// A config to write, with its content.
 type ConfigWithContent = (ConfigDescriptor, String);
+
+/// A config to write, with the stored config of which it is a clone.
+type IncomingConfig = (ConfigWithContent, Option<Arc<Entry>>);
 
 /// Import result for one config.
 enum ItemOutcome {
@@ -219,14 +227,16 @@ impl Configs {
             let (opened, read) = read.await?;
             archive = Some(opened);
             let some = names.iter().skip(begin).zip(read);
-            let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
+            let some = some.map(|(about, item)| (*about, item.map(|item| (item, None))));
+            let some: Vec<_> = some.collect();
             self.write_batch(some.into_iter(), target, &mut result).await;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
     }
 
-    /// Copies configs to a namespace, optionally with a different group and Data ID.
+    /// Copies configs to a namespace, optionally with a different group and Data ID. They get the same content as in a
+    /// [promotion](super::promotion), and fail where that would hold them back.
     ///
     /// # Errors
     /// Same as [`Configs::import`].
@@ -236,6 +246,7 @@ impl Configs {
         target: &ImportTarget,
     ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
+        let mut originals = Vec::new();
         let mut items = Vec::new();
         let mut origins = Vec::new();
         for (id, group, data_id) in wanted {
@@ -249,6 +260,8 @@ impl Configs {
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
+            let kind = ApplicationData::of(entry.key.group(), entry.key.data_id(), &entry.attributes);
+            originals.push((kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(&entry)));
             let content = String::from_utf8_lossy(&entry.content);
             let moved = mcp::relocate_config_content(
                 &about.group,
@@ -270,7 +283,7 @@ impl Configs {
             ..TransferResult::default()
         };
         let end = self.count_configs_to_write(&names, target, &mut result);
-        let mut items = items.into_iter();
+        let mut items = items.into_iter().zip(originals);
         for part in names.get(..end).unwrap_or_default().chunks(WRITE_CONCURRENCY) {
             let next = part.iter().zip(items.by_ref());
             let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
@@ -334,12 +347,7 @@ impl Configs {
 
     async fn write_batch<'a>(
         &self,
-        some: impl Iterator<
-            Item = (
-                &'a ConfigDescriptor,
-                std::result::Result<ConfigWithContent, String>,
-            ),
-        >,
+        some: impl Iterator<Item = (&'a ConfigDescriptor, std::result::Result<IncomingConfig, String>)>,
         target: &ImportTarget,
         result: &mut TransferResult,
     ) {
@@ -382,12 +390,24 @@ impl Configs {
 
     async fn import_one_config(
         &self,
-        (about, content): ConfigWithContent,
+        ((about, mut content), original): IncomingConfig,
         target: &ImportTarget,
     ) -> ItemOutcome {
         let old = self.state.get(&target_key(&about, target));
         if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
+        }
+        let mut base_md5 = None;
+        if let Some(original) = original {
+            let confirmed = Arc::clone(&target.confirmed_keys);
+            let cloned = self.cloned_content(original, target_key(&about, target), old.clone(), confirmed);
+            let cloned = match cloned.await {
+                Ok(cloned) => cloned,
+                Err(error) => return ItemOutcome::Refused(error),
+            };
+            // The content depends on the version that it replaces.
+            base_md5 = Some(old.as_ref().map_or("0", |old| old.md5_hex.as_str()));
+            content = cloned;
         }
         let content =
             mcp::relocate_config_content(&about.group, &content, None, &target.namespace).unwrap_or(content);
@@ -406,7 +426,7 @@ impl Configs {
             data_id: Some(&about.data_id),
         };
         let new = PublishRequest {
-            cas_md5: only_new,
+            cas_md5: only_new.or(base_md5),
             source_user: Some(&target.source_user),
             ..PublishRequest::with_attributes(name, content.into(), &about.attributes)
         };
@@ -418,7 +438,7 @@ impl Configs {
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(BatchStepPrecondition::Absent, |old| {
+                old.as_ref().map_or(BatchStepPrecondition::Absent, |old| {
                     BatchStepPrecondition::Content(old.md5)
                 }),
             );
@@ -426,7 +446,7 @@ impl Configs {
         match self.publish(publication, &target.caller).await {
             Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
             Ok(warning) => ItemOutcome::Written(warning),
-            Err(Error::CasMismatch) => ItemOutcome::Exists,
+            Err(Error::CasMismatch) if only_new.is_some() => ItemOutcome::Exists,
             Err(error) => ItemOutcome::Refused(error),
         }
     }

@@ -1,0 +1,23 @@
+//! The plan for promoting or cloning configs to a namespace.
+
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::api::promotion::PromotionRequest;
+use engine::error::{Error, Result};
+
+// A lagging node could miss a key that was just marked, so these routes wait for the leader's state.
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Post "/v3/admin/rnacos/configs/promotion"   Admin   Checked Leader V3 plan_promotion [ReadOnly];
+    Post "/v3/console/rnacos/configs/promotion" Console Checked Leader V3 plan_promotion [ReadOnly];
+};
+
+fn plan_promotion(call: Call<'_>) -> Result<HandlerOutput> {
+    let request: PromotionRequest = serde_json::from_slice(&call.request.body).map_err(|error| {
+        Error::Invalid(format!(
+            "the request body must be a JSON promotion request: {error}"
+        ))
+    })?;
+    let permissions = call.permissions();
+    call.reply_expensive_read(move |services| services.configs.plan_promotion(&permissions, &request))
+}
