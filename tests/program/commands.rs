@@ -26,6 +26,7 @@ mod names;
 mod outdated_changes;
 mod pipelines_of_0_8;
 mod pipes;
+mod promotion;
 mod push_conflicts;
 mod results;
 mod rollback;

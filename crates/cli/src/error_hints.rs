@@ -39,6 +39,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
             | Reason::FeatureLevel
             | Reason::NameTaken
             | Reason::ListenersDenied
+            | Reason::EnvironmentKeys
             | Reason::NoLeader
             | Reason::RemoteUnreachable
             | Reason::RemoteLoginFailed

@@ -27,6 +27,7 @@ mod last_synced;
 mod limit;
 mod machine;
 mod namespace;
+mod namespace_keys;
 mod namespace_names;
 mod output;
 mod profile;

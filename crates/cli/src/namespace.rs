@@ -44,6 +44,18 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             Some(mode) => set_syntax_check(writer(server, id).await?, id, mode, except).await,
             None => show_syntax_check(reader(server, id).await?, id).await,
         },
+        NamespaceCommand::Keys {
+            id,
+            add,
+            remove,
+            server,
+        } => {
+            if add.is_empty() && remove.is_empty() {
+                crate::namespace_keys::list(reader(server, id).await?, id).await
+            } else {
+                crate::namespace_keys::change(writer(server, id).await?, id, add, remove).await
+            }
+        }
         NamespaceCommand::Approvals {
             id,
             count,

@@ -26,6 +26,7 @@ mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product_detection;
+mod promotion;
 mod public_tenant;
 mod pushes;
 mod registry_sync;

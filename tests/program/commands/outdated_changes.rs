@@ -70,21 +70,6 @@ fn postponed_release_outdates_the_one_that_builds_on_it() {
 }
 
 #[test]
-fn promotion_keeps_the_dubbo_providers_of_the_target() {
-    let server = TestServer::start();
-    server.write("one", "pay");
-    server.write("both", "pay,shop");
-    server.run_ok("config put com.example.Api one -g mapping");
-    server.run_ok("config promote public prod -y");
-    server.run_ok("config put com.example.Api both -g mapping -n prod");
-    server.run_ok("config promote public prod -y");
-    assert_eq!(
-        server.run_ok("config get com.example.Api -g mapping -n prod"),
-        "pay,shop"
-    );
-}
-
-#[test]
 fn push_keeps_dubbo_providers() {
     let server = TestServer::start();
     server.write("both", "pay,shop");

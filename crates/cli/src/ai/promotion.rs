@@ -42,12 +42,8 @@ impl Promotion {
         for kind in Kind::ALL {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
-                // Permissions for configs and for the AI registry are granted separately.
-                Err(ClientError::NotAllowed(reason)) => {
-                    plan.skipped
-                        .push(format!("{}s in {from}: {reason}", kind.as_str()));
-                    continue;
-                }
+                // A promotion selects only what the user may read, and the AI registry has its own permissions.
+                Err(ClientError::NotAllowed(_)) => continue,
                 Err(error) => return Err(error.into()),
             };
             for name in names.iter().filter(|name| wanted.matches(name)) {

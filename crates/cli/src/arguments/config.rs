@@ -212,6 +212,8 @@ pub(crate) enum ConfigCommand {
         server: ConnectionArgs,
     },
     /// List the configs that differ between namespaces, such as test and production.
+    ///
+    /// A config that differs only in environment-specific keys counts as identical.
     Compare {
         /// IDs or names of the namespaces.
         #[arg(required = true, num_args = 2.., value_name = "NAMESPACE")]
@@ -258,6 +260,9 @@ pub(crate) enum ConfigCommand {
         server: ConnectionArgs,
     },
     /// Copy configs from one namespace to another, publishing only those that differ.
+    ///
+    /// Environment-specific keys (see `namespace keys`) keep the values of the target. Exits with code 1 if a config
+    /// is held back because that is not possible.
     Promote(PromoteCommand),
     /// Revert a release: all changes from one command or one proposal.
     Undo(UndoCommand),
@@ -416,6 +421,10 @@ pub(crate) struct PromoteCommand {
     /// `mcp/NAME` and `agent/NAME` select one entry, even if applications register it.
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) pattern: String,
+    /// Let this environment-specific key get the value of the source, if the target has none that can be kept.
+    /// Otherwise its config is held back, even with --yes. Can be repeated; `*` matches any string.
+    #[arg(long, value_name = "KEY")]
+    pub(crate) confirm_key: Vec<String>,
     /// Reason for the change, recorded in the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,

@@ -186,6 +186,22 @@ pub(crate) enum NamespaceCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
+    /// List or mark environment-specific keys, such as a database address.
+    ///
+    /// When configs are promoted or cloned from or to this namespace, these keys keep the values of the target.
+    Keys {
+        /// ID of the namespace.
+        #[arg(value_name = "NAMESPACE")]
+        id: String,
+        /// Mark a key and the keys below it, for example `spring.datasource` or `routes[*].uri`. Can be repeated.
+        #[arg(long, value_name = "KEY")]
+        add: Vec<String>,
+        /// Remove a mark. Can be repeated.
+        #[arg(long, value_name = "KEY")]
+        remove: Vec<String>,
+        #[command(flatten)]
+        server: ConnectionArgs,
+    },
     /// Show or set the number of approvals required for config changes.
     ///
     /// Lowering the number later also requires approval from other users.

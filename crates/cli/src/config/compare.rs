@@ -71,8 +71,8 @@ pub(super) async fn list(
     Ok(Output::table(context.json, &configs, header, &rows))
 }
 
-/// Formats a row such as `test=A prod=B`, where equal letters mean equal content. `-` means that the config is missing,
-/// and `?` that the user may not read it.
+/// Formats a row such as `test=A prod=B`, where equal letters mean equal content, including environment-specific keys.
+/// `-` means that the config is missing, and `?` that the user may not read it.
 fn comparison_row(config: &EnvironmentRowJson<'_>, namespaces: &[String]) -> [String; 4] {
     let mut distinct_md5s: Vec<&str> = Vec::new();
     let labels = config

@@ -8,6 +8,7 @@ mod diffs;
 mod document;
 mod execute;
 mod overwritten;
+mod promotion;
 mod push;
 mod release;
 
@@ -16,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub(crate) use self::copies::publish_copies;
 use self::document::LastChange;
 use self::execute::execute_plan;
+pub(crate) use self::promotion::publish_promotion;
 use self::push::PushBase;
 pub(super) use self::push::{PushPlan, PushSource};
 use crate::arguments::config::ExcludePatterns;

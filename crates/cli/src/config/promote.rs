@@ -1,28 +1,25 @@
 //! `rnacos config promote`: copies configs and AI registry entries to another namespace.
 
-use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use std::collections::BTreeSet;
+
+use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_promotion};
 use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
-use crate::output::parse_response;
-use crate::output::warn;
-use crate::{CommandResult, Context, Failure};
-use client::ClientError;
-use domain::api::configs::NamespaceSettingsView;
+use crate::output::format_count;
+use crate::{CommandResult, Context, Failure, namespace_keys};
+use domain::api::promotion::{PromotionItem, PromotionReason, PromotionRequest};
 use domain::model::NamespaceId;
 use engine::terminal::print_error;
 
 pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let from = &command.from;
     let pattern = &command.pattern;
-    let mut source_configs = context.client.configs(from, "", pattern).await?;
-    if !pattern.is_empty() {
-        source_configs.extend(configs_of_matching_entries(&mut context.client, from, pattern).await?);
-        source_configs.sort_by(|one, other| (&one.group, &one.data_id).cmp(&(&other.group, &other.data_id)));
-        source_configs.dedup_by(|one, other| (&one.group, &one.data_id) == (&other.group, &other.data_id));
-    }
+    let items = fetch_plan(&mut context, command).await?;
+    let source_configs = unplanned_configs(&mut context, command, items.as_deref()).await?;
+    let items = items.unwrap_or_default();
     let ai_promotion = Promotion::plan(&mut context, from, &command.to, pattern).await?;
-    if source_configs.is_empty() && !ai_promotion.has_matches() {
+    if items.is_empty() && source_configs.is_empty() && !ai_promotion.has_matches() {
         if !namespace_exists(&mut context, from).await? {
             return Err(Failure::Failed(format!("namespace {from} not found")));
         }
@@ -33,16 +30,12 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
         }
     }
     let mut desired_configs = Vec::new();
-    for source in source_configs {
+    for (group, data_id) in source_configs {
         // A config that was deleted after the listing is skipped.
-        if let Some(config) = context
-            .client
-            .get_config((from, &source.group, &source.data_id))
-            .await?
-        {
+        if let Some(config) = context.client.get_config((from, &group, &data_id)).await? {
             desired_configs.push(DesiredConfig {
-                group: source.group.to_string(),
-                data_id: source.data_id.into(),
+                group,
+                data_id,
                 content: config.content,
                 attributes: config.attributes,
                 file_md5: None,
@@ -50,17 +43,11 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
             });
         }
     }
-    let servers = ServerPromotion::new(&mut context.client, command, ai_promotion.has_matches());
+    let selects_others = ai_promotion.has_matches() || items.iter().any(|item| !is_ai_entry(item));
+    let servers = ServerPromotion::new(&mut context.client, command, selects_others);
     let (desired_configs, mut notes) = servers.plan(desired_configs).await?;
     notes.push_str(&ai_promotion.describe());
-    let replaced_keys = environment_specific_keys(&mut context, [from, &command.to]).await?;
-    if !replaced_keys.is_empty() && !desired_configs.is_empty() {
-        warn(format_args!(
-            "promotion overwrites each target config entirely; promote in the console instead to keep the target \
-             values of these environment-specific keys: {}",
-            replaced_keys.join(", ")
-        ));
-    }
+    notes.push_str(&describe_application_data(&items));
     let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
     let options = PlanOptions {
         message: &message,
@@ -79,7 +66,7 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
         client: context.client.clone(),
         ..context
     };
-    let output = publish_with_notes(context, &command.to, desired_configs, options, &notes).await?;
+    let output = publish_promotion(context, &command.to, items, desired_configs, options, &notes).await?;
     if has_ai_changes {
         if !namespace_exists(&mut ai_context, &command.to).await? {
             ai_context
@@ -100,26 +87,81 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
     Ok(output)
 }
 
-/// The keys that either namespace marks as environment-specific.
-async fn environment_specific_keys(context: &mut Context, ids: [&str; 2]) -> Result<Vec<String>, Failure> {
-    let all = match context
-        .client
-        .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
-        .await
-    {
-        Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-        Err(ClientError::NotAllowed(_)) => {
-            return Ok(vec!["unknown, because you may not read them".to_owned()]);
+/// Returns the server's plan; `None` if it has none, like Nacos, and no keys are marked.
+async fn fetch_plan(
+    context: &mut Context,
+    command: &PromoteCommand,
+) -> Result<Option<Vec<PromotionItem>>, Failure> {
+    let request = PromotionRequest {
+        source_namespace_id: Some(command.from.clone()),
+        target_namespace_id: command.to.clone(),
+        pattern: command.pattern.clone(),
+        with_attributes: true,
+        confirmed_keys: command.confirm_key.clone(),
+        at_ms: command.route.release_mode().at_ms,
+        ..PromotionRequest::default()
+    };
+    let items = context.client.plan_promotion(request).await?;
+    if items.is_none() && context.client.is_rnacos().await? {
+        let views = namespace_keys::fetch_settings(context).await?;
+        let ids = [&command.from, &command.to].map(|id| NamespaceId::new(id));
+        let mut selected = views
+            .iter()
+            .filter(|view| ids.contains(&NamespaceId::new(&view.namespace_id)));
+        if selected.any(|view| !view.settings.may_differ.is_empty()) {
+            return Err(Failure::Failed(
+                "nothing was changed: this server cannot keep environment-specific keys; upgrade it, or promote in \
+                 the console"
+                    .to_owned(),
+            ));
         }
-        // Other servers have no such keys.
-        all => all.ok().flatten().unwrap_or_default(),
-    };
-    let all: Option<Vec<NamespaceSettingsView>> = parse_response(&all)?;
-    let is_selected = |view: &NamespaceSettingsView| {
-        ids.iter()
-            .any(|id| view.namespace_id == NamespaceId::new(id).as_public_str())
-    };
-    let both = all.into_iter().flatten().filter(is_selected);
-    let keys = std::collections::BTreeSet::from_iter(both.flat_map(|view| view.settings.may_differ));
-    Ok(keys.into_iter().collect())
+    }
+    Ok(items)
+}
+
+/// The group and Data ID of each selected config that the server does not plan: those of MCP servers and agents, and on
+/// Nacos all of them.
+async fn unplanned_configs(
+    context: &mut Context,
+    command: &PromoteCommand,
+    items: Option<&[PromotionItem]>,
+) -> Result<BTreeSet<(String, String)>, Failure> {
+    let PromoteCommand { from, pattern, .. } = command;
+    let mut listed = Vec::new();
+    if items.is_none() {
+        listed.extend(context.client.configs(from, "", pattern).await?);
+    }
+    if !pattern.is_empty() {
+        listed.extend(configs_of_matching_entries(&mut context.client, from, pattern).await?);
+    }
+    let names = listed
+        .into_iter()
+        .map(|config| (config.group.into(), config.data_id.into()));
+    let mut names = BTreeSet::from_iter(names);
+    for item in items.unwrap_or_default() {
+        let name = (item.group_name.clone(), item.data_id.clone());
+        if is_ai_entry(item) {
+            names.insert(name);
+        } else {
+            names.remove(&name);
+        }
+    }
+    Ok(names)
+}
+
+fn is_ai_entry(item: &PromotionItem) -> bool {
+    item.reason == Some(PromotionReason::AiEntry)
+}
+
+fn describe_application_data(items: &[PromotionItem]) -> String {
+    let skipped = items
+        .iter()
+        .filter(|item| item.reason == Some(PromotionReason::ApplicationData));
+    match skipped.count() {
+        0 => String::new(),
+        count => format!(
+            "not copied: {} that Dubbo applications wrote; to copy one, use its Data ID as the pattern\n",
+            format_count(count, "config")
+        ),
+    }
 }

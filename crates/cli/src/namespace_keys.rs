@@ -1,0 +1,82 @@
+//! `rnacos namespace keys`: the environment-specific keys of a namespace.
+
+use http::Method;
+use serde_json::json;
+
+use crate::config::plan::namespace_exists;
+use crate::output::{parse_response, sanitize_line, warn};
+use crate::{CommandResult, Context, Failure, Output};
+use domain::api::configs::NamespaceSettingsView;
+use domain::model::NamespaceId;
+
+const SETTINGS_API_PATH: &str = "/v3/console/rnacos/namespaces";
+
+pub(crate) async fn list(mut context: Context, id: &str) -> CommandResult {
+    let keys = fetch_keys(&mut context, id).await?;
+    let rows = Vec::from_iter(keys.iter().map(|key| [key]));
+    Ok(Output::table(context.json, &keys, ["KEY"], &rows))
+}
+
+pub(crate) async fn change(
+    mut context: Context,
+    id: &str,
+    added: &[String],
+    removed: &[String],
+) -> CommandResult {
+    if let Some(key) = added.iter().find(|key| removed.contains(key)) {
+        return Err(Failure::Failed(format!(
+            "nothing was changed: {key} is both added and removed"
+        )));
+    }
+    let before = fetch_keys(&mut context, id).await?;
+    for key in removed.iter().filter(|key| !before.contains(key)) {
+        warn(format_args!("{key} is not marked in namespace {id}"));
+    }
+
+    context.confirm_write(&format!("change the environment-specific keys of namespace {id}"))?;
+    let added = json!(added).to_string();
+    let removed = json!(removed).to_string();
+    let params = [("namespaceId", id), ("allow", &added), ("forbid", &removed)];
+    context
+        .client
+        .request_extension(Method::PUT, SETTINGS_API_PATH, &params)
+        .await?;
+
+    let keys = fetch_keys(&mut context, id).await?;
+    let sentence = if keys.is_empty() {
+        format!("{id} has no environment-specific keys")
+    } else {
+        format!("environment-specific keys of {id}: {}", keys.join(", "))
+    };
+    let mut output = Output::success(context.json, sanitize_line(&sentence));
+    for result in &mut output.results {
+        result["keys"] = json!(keys);
+    }
+    Ok(output)
+}
+
+/// The settings of the namespaces in which the user may read anything.
+pub(crate) async fn fetch_settings(context: &mut Context) -> Result<Vec<NamespaceSettingsView>, Failure> {
+    let response = context
+        .client
+        .request_extension(Method::GET, SETTINGS_API_PATH, &[])
+        .await?;
+    parse_response(&response)
+}
+
+async fn fetch_keys(context: &mut Context, id: &str) -> Result<Vec<String>, Failure> {
+    let views = fetch_settings(context).await?;
+    let namespace = NamespaceId::new(id);
+    let Some(view) = views
+        .into_iter()
+        .find(|view| view.namespace_id == namespace.as_public_str())
+    else {
+        return Err(Failure::Failed(if namespace_exists(context, id).await? {
+            format!("no read permission in namespace {id}")
+        } else {
+            format!("namespace {id} not found; list namespaces with `rnacos namespace ls`")
+        }));
+    };
+    view.errors.iter().for_each(warn);
+    Ok(Vec::from_iter(view.settings.may_differ))
+}
