@@ -9,6 +9,7 @@ mod ai;
 mod ai_permissions;
 mod ai_releases;
 mod ai_serving;
+mod approval_pipeline;
 mod approvals;
 mod bad_input;
 mod capacity;

@@ -5,10 +5,11 @@ use http::Method;
 use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
-use crate::output::{format_count, parse_response, warn};
+use crate::output::{format_count, parse_response, text_or_dash, warn};
 use crate::{CommandResult, Context, Output};
 use client::Reason;
 use domain::api::audit::{ActivityPage, AuditLogRow, AuditPage};
+use domain::kinds::{Action, AuditNote, AuditSubject};
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::settings::Settings;
@@ -75,6 +76,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     let mut rows = Vec::new();
     for item in &items {
         let record: AuditLogRow = parse_response(item)?;
+        let action = describe_action(&record).to_owned();
         let author = if record.user.is_empty() {
             record.address
         } else {
@@ -83,16 +85,33 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         rows.push([
             format_date_time(record.at_ms),
             author,
-            record.action,
+            action,
             record.target,
+            record.release.map_or_else(|| "-".to_owned(), |id| id.to_string()),
+            text_or_dash(&record.reason),
         ]);
     }
     let output = Output::table(
         context.json,
         &items,
-        ["WHEN (UTC)", "WHO", "WHAT", "TO WHAT"],
+        ["WHEN (UTC)", "WHO", "WHAT", "TO WHAT", "RELEASE", "REASON"],
         &rows,
     );
     let namespaces = items.iter().map(|item| item["subject"]["namespaceId"].as_str());
     context.with_namespace_names(output, namespaces).await
+}
+
+/// The action of a row. The audit log records the end of a gray release as a removal, although the config remains.
+fn describe_action(record: &AuditLogRow) -> &str {
+    if record.action != Action::ConfigRemove.name() {
+        return &record.action;
+    }
+
+    let subject = AuditSubject::from_audit_row(Action::ConfigRemove, &record.target);
+    let is_gray = |note: &AuditNote| matches!(note, AuditNote::GrayVersion { .. });
+    if subject.notes.iter().any(is_gray) {
+        "gray.end"
+    } else {
+        &record.action
+    }
 }

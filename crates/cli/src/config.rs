@@ -11,6 +11,7 @@ mod gray;
 pub(crate) mod plan;
 mod promote;
 pub(crate) mod proposals;
+mod release_wait;
 mod rollback;
 mod syntax;
 pub(crate) mod text_file;
@@ -100,8 +101,9 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
         ConfigCommand::Publish {
             number,
             revision,
+            wait,
             server,
-        } => proposals::publish(open(server).await?, *number, *revision).await,
+        } => proposals::publish(open(server).await?, *number, *revision, *wait).await,
         ConfigCommand::Promote(command) => promote(open(&command.server).await?, command).await,
         ConfigCommand::Undo(command) => undo::undo(open(&command.server).await?, command).await,
         ConfigCommand::Edit {

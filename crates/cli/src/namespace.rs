@@ -1,15 +1,16 @@
 //! `rnacos namespace …`
 
+mod approvals;
+
 use http::Method;
 use serde_json::json;
 
-use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
+use self::approvals::{set_approvals, show_approval_rules};
+use crate::arguments::naming::NamespaceCommand;
 use crate::config::plan::namespace_exists;
 use crate::error_hints::replace_propose_hint;
-use crate::output::{format_count, parse_response};
+use crate::output::parse_response;
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::proposals::{ApprovalRulesView, SavedProposalJson};
-use domain::proposal::{AI_GROUPS, Rule, RulesPreview};
 use domain::syntax;
 use engine::settings::Settings;
 
@@ -145,181 +146,6 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
         ));
     }
     Ok(Output::success(context.json, done))
-}
-
-/// API path for the approval rules of a namespace.
-const APPROVALS_API_PATH: &str = "/v3/console/rnacos/approvals";
-
-async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
-    let params = [("namespaceId", id)];
-    let found = context
-        .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
-        .await?;
-    let view: ApprovalRulesView = parse_response(&found)?;
-    let pattern = |text: &str| if text.is_empty() { "*" } else { text }.to_owned();
-    let rows = Vec::from_iter(view.rules.iter().enumerate().map(|(at, rule)| {
-        let approvers = view
-            .outlook
-            .as_ref()
-            .and_then(|outlook| outlook.approvers.get(at));
-        [
-            pattern(&rule.group_name),
-            pattern(&rule.data_id),
-            rule.approvals.to_string(),
-            approvers.map(|names| names.join(", ")).unwrap_or_default(),
-        ]
-    }));
-    let head = ["GROUP", "DATA ID", "APPROVALS", "WHO COULD APPROVE"];
-    Ok(Output::table(context.json, &found, head, &rows))
-}
-
-async fn fetch_approval_rules(
-    context: &mut Context,
-    params: &[(&str, &str)],
-) -> Result<ApprovalRulesView, Failure> {
-    let response = context
-        .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, params)
-        .await?;
-    parse_response(&response)
-}
-
-/// Sets the approval rule for one pattern. Other rules are unchanged.
-async fn set_approvals(
-    mut context: Context,
-    id: &str,
-    count: u32,
-    (group, name): (&str, &str),
-    more: &ApprovalRuleOptions,
-) -> CommandResult {
-    let mut rules = fetch_approval_rules(&mut context, &[("namespaceId", id)])
-        .await?
-        .rules;
-    let before = rules.clone();
-    let with_ai = if more.with_ai { AI_GROUPS } else { &[] };
-    for group in [group].iter().chain(with_ai) {
-        rules.retain(|rule| rule.group_name != *group || rule.data_id != name);
-        if count > 0 {
-            rules.push(Rule {
-                group_name: (*group).to_owned(),
-                data_id: name.to_owned(),
-                approvals: count,
-                ..Rule::default()
-            });
-        }
-    }
-    if count == 0 && rules.len() == before.len() && !rules.is_empty() {
-        return Err(Failure::Failed(format!(
-            "nothing was changed: no approval rule has exactly this group and Data ID; {}. Select a rule with \
-             --of-group and --of-name",
-            describe_rules(id, &rules)
-        )));
-    }
-    if count > 0 && (group, name) != ("", "") {
-        crate::typo_hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
-    }
-    let listed = json!(rules).to_string();
-    let mut params = vec![("namespaceId", id), ("rules", &listed)];
-    let preview = fetch_approval_rules(&mut context, &params)
-        .await?
-        .outlook
-        .unwrap_or_default();
-    let outlook = match count {
-        0 => String::new(),
-        _ => describe_rule_effects(
-            &preview,
-            rules.len() - 1 - with_ai.len(),
-            &format!("{id} {count}"),
-        ),
-    };
-    context.confirm_write(&format!(
-        "set the approval rules so that {}{outlook}",
-        describe_rules(id, &rules)
-    ))?;
-    if let Some(reason) = &more.propose {
-        return propose_rules(&mut context, id, &rules, reason).await;
-    }
-    params.extend(
-        more.emergency
-            .as_deref()
-            .map(|reason| ("emergencyReason", reason)),
-    );
-    context
-        .client
-        .request_extension(Method::PUT, APPROVALS_API_PATH, &params)
-        .await?;
-    let stored = fetch_approval_rules(&mut context, &[("namespaceId", id)]).await?;
-    Ok(Output::success(
-        context.json,
-        describe_rules(id, &stored.rules) + &outlook,
-    ))
-}
-
-/// Creates a proposal to replace the approval rules of namespace `id`.
-async fn propose_rules(context: &mut Context, id: &str, rules: &[Rule], reason: &str) -> CommandResult {
-    let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
-    let created = context
-        .client
-        .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
-        .await?;
-    let created: SavedProposalJson = parse_response(&created)?;
-    let done = format!(
-        "proposed new approval rules for namespace {id} (proposal {}){}",
-        created.id.unwrap_or_default(),
-        format_warnings(&created.warnings)
-    );
-    Ok(Output::success(context.json, done))
-}
-
-/// Describes all rules of a namespace.
-fn describe_rules(id: &str, rules: &[Rule]) -> String {
-    let describe = |rule: &Rule| {
-        let scope = match (rule.group_name.as_str(), rule.data_id.as_str()) {
-            ("", "") => String::new(),
-            (group, "") => format!(" for group {group}"),
-            ("", data_id) => format!(" for Data ID {data_id}"),
-            (group, data_id) => format!(" for {group}/{data_id}"),
-        };
-        format_count(rule.approvals, "approval") + &scope
-    };
-    match rules {
-        [] => format!("changes in {id} require no approval"),
-        rules => format!(
-            "changes in {id} require {}",
-            Vec::from_iter(rules.iter().map(describe)).join(", ")
-        ),
-    }
-}
-
-/// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
-fn describe_rule_effects(preview: &RulesPreview, at: usize, arguments: &str) -> String {
-    let mut text = String::new();
-    let approvers = preview.approvers.get(at).map(Vec::as_slice).unwrap_or_default();
-    let left_open = &preview.left_open;
-    if !approvers.is_empty() {
-        text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
-    }
-    if !left_open.is_empty() {
-        text.push_str(&format!(
-            "\nno approval rule applies to these groups: {}",
-            left_open.join(", ")
-        ));
-    }
-    if left_open.iter().any(|group| AI_GROUPS.contains(&group.as_str())) {
-        text.push_str(&format!(
-            "\nto require approval for MCP servers, agents, prompts and skills: rnacos namespace approvals \
-             {arguments} --with-ai"
-        ));
-    }
-    text + &format_warnings(&preview.warnings)
-}
-
-fn format_warnings(warnings: &[String]) -> String {
-    warnings
-        .iter()
-        .map(|warning| format!("\nwarning: {warning}"))
-        .collect()
 }
 
 /// Route for the syntax check of a namespace.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::ai::config_ownership::{is_agent_config, is_mcp_config_name};
 use crate::ai::entry_copy::HeldConfigs;
 use crate::archive::Archive;
-use crate::model::{Attributes, NamespaceId};
+use crate::model::{Attributes, ConfigKey, NamespaceId};
 
 /// The config group of Dubbo's mappings.
 pub const DUBBO_MAPPING_GROUP: &str = "mapping";
@@ -93,6 +93,11 @@ pub fn held_dubbo_configs(archive: &Archive, target: &NamespaceId) -> HeldConfig
         }
     }
     held
+}
+
+/// Whether a config is only internal storage for an MCP server or an agent.
+pub fn is_internal_ai_config(key: &ConfigKey, attributes: &Attributes) -> bool {
+    ApplicationData::of(key.group(), key.data_id(), attributes) == Some(ApplicationData::AiEntry)
 }
 
 /// Whether a config is a mapping of Dubbo 3, which is named after an interface and lists applications.

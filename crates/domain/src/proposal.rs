@@ -10,12 +10,15 @@
 mod approval;
 mod attributes;
 mod changes;
+pub mod exemptions;
 mod gray_steps;
 mod index;
 mod newer_secrets;
 pub mod prompt_or_skill_view;
+mod repetition;
 pub mod review;
 mod rules;
+mod rules_preview;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,14 +26,16 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use crate::config::published_version::PublishedVersion;
-pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
+pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS, RequiredApprovals};
 pub use attributes::{AttributeChange, ProposedAttributes};
 pub use changes::ProposedChange;
 pub use index::{
     FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
     RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,
 };
-pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
+pub(crate) use repetition::{comparable_resource_write, comparable_steps};
+pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules};
+pub use rules_preview::RulesPreview;
 
 /// Maximum number of comments on a proposal.
 pub const COMMENTS_MAX: usize = 100;
@@ -153,6 +158,9 @@ pub struct Proposal {
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(skip)]
     pub author_warnings: Vec<String>,
+    /// ID of the release that published the proposal. Stored from feature level 9, and never for approval rules.
+    #[serde(skip_serializing_if = "is_default")]
+    pub release: Option<u64>,
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
@@ -288,6 +296,19 @@ impl Edit {
         matches!(self, Edit::Open { warnings, .. } | Edit::Revise { warnings, .. } if !warnings.is_empty())
     }
 
+    /// Whether the edit sets or removes the approver role of a rule.
+    pub fn has_approver_role(&self) -> bool {
+        let (Edit::SetRules(proposed)
+        | Edit::Open {
+            rules: Some(proposed),
+            ..
+        }) = self
+        else {
+            return false;
+        };
+        proposed.rules.iter().any(|rule| rule.approver_role.is_some())
+    }
+
     /// ID of the affected proposal, and the expected revision if the edit has one.
     pub fn target_id_and_revision(&self) -> (Option<u64>, Option<u64>) {
         match *self {
@@ -353,6 +374,11 @@ pub enum ProposalError {
         "you do not have write permission for all configs in this proposal: another user must approve it"
     )]
     NoWritePermission,
+    /// The approval rules name approver roles, and the user has none of them.
+    #[error(
+        "you do not have the approver role that the approval rule requires: a user with that role must approve it"
+    )]
+    NoApproverRole,
     /// The user who scheduled the proposal no longer has permission to publish it.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
@@ -462,17 +488,15 @@ impl Proposal {
         }
     }
 
-    /// Approves the current revision. `may_write` is whether the actor has permission to publish it.
+    /// Approves the current revision. `permission` is the result of [`Proposal::check_approver`] for the actor.
     ///
     /// # Errors
     /// This actor cannot approve the proposal.
-    pub fn approve(&mut self, actor: Actor<'_>, may_write: bool) -> Result<()> {
+    pub fn approve(&mut self, actor: Actor<'_>, permission: Result<()>) -> Result<()> {
         if !actor.is_person {
             return Err(ProposalError::NotLoggedInUser);
         }
-        if !may_write {
-            return Err(ProposalError::NoWritePermission);
-        }
+        permission?;
         if self.editors.contains(actor.name) {
             return Err(ProposalError::SelfApproval);
         }

@@ -352,6 +352,7 @@ impl LoadedState {
         digest += LoadedState::naming_digest(tables)?;
         digest += LoadedState::table_digest(row_codec::prompts_and_skills::AI_RESOURCES, tables)?;
         let mut rules = Rules::default();
+        rules.skips_application_data = Feature::ApplicationData.is_enabled_at_level(level);
         let mut proposals = ProposalIndex::default();
         for table in row_codec::proposal::TABLES {
             for row in tables.scan(table, &[]) {

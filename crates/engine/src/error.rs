@@ -78,6 +78,11 @@ pub enum Error {
         "others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY"
     )]
     NeedsApproval,
+    /// Like [`Error::NeedsApproval`], for a caller who has declared an emergency without the role for it.
+    #[error(
+        "the role ROLE_EMERGENCY is missing: only a logged-in user with this role can publish in an emergency, so others must approve this change first"
+    )]
+    NeedsEmergencyRole,
     /// A gray version cannot be published.
     #[error("{text}")]
     Gray {
@@ -175,7 +180,7 @@ impl Error {
         match self {
             Error::Denied(denied) => denied.reason(),
             Error::Rejected { reason, .. } => Some(*reason),
-            Error::NeedsApproval => Some(Reason::ApprovalRequired),
+            Error::NeedsApproval | Error::NeedsEmergencyRole => Some(Reason::ApprovalRequired),
             Error::FeatureLevel(_) => Some(Reason::FeatureLevel),
             Error::Ai {
                 refusal: AiRejection::ServerVersionExists | AiRejection::AgentVersionExists,

@@ -82,7 +82,11 @@ impl Call {
 
     /// The caller, in the form used by the service layer.
     pub fn caller(&self) -> Caller {
+        let access = self.gateway.access_control();
+        let is_application_write = access.is_some_and(|access| access.records_unapproved_writes())
+            && super::admission::is_write(self.payload.type_name());
         Caller {
+            application_write: is_application_write.then(|| self.request_info()),
             identity: self.identity.get().cloned().unwrap_or_default(),
             address: Some(super::guard::remote_ip(self)),
             ip: self.client.setup.client_ip.to_string(),
@@ -107,15 +111,17 @@ impl Call {
             && self.gateway.access_control().is_some_and(|access| {
                 access.is_recording_unauthorized_requests() || access.requires_auth(caller.area)
             });
-        caller.request_info = is_recorded.then(|| {
-            Arc::new(RequestInfo {
-                client: self.client.setup.version.to_string(),
-                application: self.client.setup.app_name.to_string(),
-                method: "gRPC",
-                request: self.payload.type_name().to_owned(),
-            })
-        });
+        caller.request_info = is_recorded.then(|| self.request_info());
         caller
+    }
+
+    fn request_info(&self) -> Arc<RequestInfo> {
+        Arc::new(RequestInfo {
+            client: self.client.setup.version.to_string(),
+            application: self.client.setup.app_name.to_string(),
+            method: "gRPC",
+            request: self.payload.type_name().to_owned(),
+        })
     }
 
     /// The filter that hides resources of the given kind that the caller may not read in a namespace.

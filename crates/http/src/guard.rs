@@ -428,6 +428,17 @@ impl Call<'_> {
         CallerPermissions::new(&self.services.access, self.caller())
     }
 
+    /// Whether this is a write of an application, as opposed to one of the console or the command line, whose user sees
+    /// a rejection. The command line uses the administration API, and sends no user agent.
+    fn is_application_write(&self, area: ApiArea) -> bool {
+        let is_application = match area {
+            ApiArea::Applications => true,
+            ApiArea::Administration => self.request.header("user-agent").is_some(),
+            ApiArea::Access => false,
+        };
+        is_application && self.route.method.as_str() != "GET"
+    }
+
     /// The caller's identity, as passed to the service layer.
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
@@ -438,7 +449,7 @@ impl Call<'_> {
             && self.identity != Identity::Anonymous
             && is_checked_by_handler(self)
             && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
-        let asked = is_recorded.then(|| self.request_info());
+        let is_application_write = access.records_unapproved_writes() && self.is_application_write(area);
         Caller {
             sync_guard: None,
             is_importing_accounts: false,
@@ -446,7 +457,8 @@ impl Call<'_> {
             address: Some(trusted_client_ip(self.request)),
             ip: self.request.client_ip(),
             area,
-            request_info: asked.map(Arc::new),
+            request_info: is_recorded.then(|| Arc::new(self.request_info())),
+            application_write: is_application_write.then(|| Arc::new(self.request_info())),
             release_options: ReleaseOptions {
                 emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
                 ..ReleaseOptions::default()

@@ -34,6 +34,7 @@ pub mod secret_permissions;
 pub mod setup_code;
 pub mod sso;
 pub(super) mod tokens;
+pub(crate) mod unapproved_writes;
 pub mod unauthorized_requests;
 pub mod user_list;
 
@@ -90,6 +91,9 @@ pub struct Access {
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
     pub unauthorized_requests: UnauthorizedRequestLog,
+    /// Writes of applications that an approval rule has rejected. They are kept apart, so that they neither evict
+    /// unauthorized requests nor block the authentication switch.
+    pub(crate) unapproved_writes: UnauthorizedRequestLog,
     logins: LoginHistory,
     /// Tokens for CLI commands that run on this node's machine.
     local_tokens: local_tokens::LocalTokens,
@@ -144,6 +148,7 @@ impl Access {
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),
+            unapproved_writes: UnauthorizedRequestLog::default(),
             logins: LoginHistory::default(),
             local_tokens: local_tokens::LocalTokens::default(),
             public_passwords: public_passwords::PublicPasswords::new(Arc::clone(&shared.state)),

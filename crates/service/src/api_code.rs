@@ -52,7 +52,7 @@ pub fn http_status(error: &Error) -> u16 {
         | Error::Gray { .. }
         | Error::Naming { .. } => 400,
         Error::NotFound(_) | Error::NoNamespace { .. } => 404,
-        Error::Denied(_) | Error::NeedsApproval => 403,
+        Error::Denied(_) | Error::NeedsApproval | Error::NeedsEmergencyRole => 403,
         Error::Conflict(_) => 409,
         Error::Ai { refusal, .. } => ai_error_code(*refusal).0,
         Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Internal(_) => 500,
@@ -147,7 +147,7 @@ pub fn to_v2_error(error: &Error) -> CodedError {
             (code, message)
         }
         Error::TooLarge(_) => (5_034, "over max size"),
-        Error::Denied(_) | Error::NeedsApproval => (10_001, "access denied"),
+        Error::Denied(_) | Error::NeedsApproval | Error::NeedsEmergencyRole => (10_001, "access denied"),
         Error::Unavailable(_)
         | Error::FeatureLevel(_)
         | Error::Overloaded(_)
@@ -266,7 +266,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         | Error::Gray { .. }
         | Error::Naming { .. }
         | Error::TooLarge(_) => (400, false),
-        Error::Denied(_) | Error::NeedsApproval => (403, false),
+        Error::Denied(_) | Error::NeedsApproval | Error::NeedsEmergencyRole => (403, false),
         Error::NotFound(_) | Error::NoNamespace { .. } => (404, false),
         Error::Conflict(_) => (409, false),
         Error::Ai { refusal, .. } => (ai_error_code(*refusal).0.into(), false),

@@ -64,7 +64,8 @@ impl Services {
         page.add_integer(
             &names::REFUSED,
             &[],
-            self.access.unauthorized_requests.rejected_count(),
+            self.access.unauthorized_requests.rejected_count()
+                + self.access.unapproved_writes.rejected_count(),
         );
         let max = self.clients.request_stats.max_request_rate(clock::now());
         page.add_float(&names::BUSIEST_CLIENT, &[], max);
@@ -87,6 +88,10 @@ impl Services {
             &[],
             self.configs.state.gray_config_count() as u64,
         );
+        let oldest_gray_ms = self.configs.state.oldest_gray_release_ms();
+        let age_ms = oldest_gray_ms.map_or(0, |started_ms| clock::wall_ms() - started_ms);
+        let age_seconds = u64::try_from(age_ms / 1_000).unwrap_or_default();
+        page.add_integer(&names::OLDEST_GRAY_RELEASE_AGE, &[], age_seconds);
         page.add_integer(
             &names::NAMESPACES,
             &[],

@@ -93,6 +93,9 @@ impl Services {
                     encode_json(&self.clients.local_metrics(&asked).await)
                 }
                 PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
+                PeerQuery::UnapprovedWrites {} => {
+                    encode_json(&self.access.unapproved_writes.recent_summaries())
+                }
                 PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
                 PeerQuery::Logins {} => encode_json(&self.access.logins()),
                 PeerQuery::LastLogins { users } => encode_json(&self.access.last_logins(&users)),

@@ -181,6 +181,8 @@ pub(super) enum PeerQuery {
     },
     /// The requests that would be rejected if authentication were enabled. Returns a list.
     Observed {},
+    /// The writes of applications that an approval rule has rejected. Returns a list.
+    UnapprovedWrites {},
     /// The clients that have sent the most requests. Returns a list.
     Busiest {},
     /// Successful and failed logins. Returns a list.

@@ -5,13 +5,14 @@ mod outdated;
 mod scheduled;
 mod views;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
 pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_publisher};
 pub use self::views::{ApprovalRulesView, ListedProposal};
+use super::access::accounts::check_name;
 use super::access::secret_permissions::SecretAccess;
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
@@ -29,7 +30,7 @@ use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, Rule, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId, reference};
-use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -67,6 +68,17 @@ pub struct EditedProposal {
     pub id: u64,
     /// One warning for each schedule that has lapsed because of the edit, by proposal ID.
     pub warnings: BTreeMap<u64, String>,
+    /// Whether the author's open proposal already had these changes, so that no new one was opened.
+    pub is_existing: bool,
+}
+
+impl EditedProposal {
+    /// The warning that no new proposal was opened, if that is so.
+    pub fn repetition_warning(&self) -> Option<String> {
+        let id = self.id;
+        self.is_existing
+            .then(|| format!("your proposal {id} already has these changes, so no new proposal was opened"))
+    }
 }
 
 impl Proposals {
@@ -104,17 +116,13 @@ impl Proposals {
                 | Edit::Schedule { time: Some(_), .. }
         );
         if watched.is_empty() && !is_scheduling {
-            let id = self.commit(caller, edit).await?;
-            return Ok(EditedProposal {
-                id,
-                warnings: BTreeMap::new(),
-            });
+            return self.commit(caller, edit).await;
         }
         watched.retain(|id| Some(*id) != edit.edit.target_id_and_revision().0);
-        let (id, warnings) = self
+        let (edited, warnings) = self
             .watch_schedules(caller, &watched, self.commit(caller, edit))
             .await?;
-        Ok(EditedProposal { id, warnings })
+        Ok(EditedProposal { warnings, ..edited })
     }
 
     /// Dry run of [`Proposals::edit`] for opening or revising a proposal. Returns the warnings that the proposal would
@@ -279,31 +287,47 @@ self.check_predecessors_approved(existing.clone()).await?;
         } = edit
         {
             self.check_rules(proposed_rules)?;
-            // Clear `covers_resources`: the state machine decides whether an approval rule covers prompts and skills.
-            proposed_rules
-                .rules
-                .iter_mut()
-                .for_each(|rule| rule.covers_resources = false);
+            for rule in &mut proposed_rules.rules {
+                // The state machine decides whether an approval rule covers prompts and skills.
+                rule.covers_resources = false;
+                if !self.state.has_feature(Feature::ApproverRoles) {
+                    rule.approver_role = None;
+                }
+            }
         }
         let Edit::Open { time, .. } = edit else {
             return Ok(());
         };
-        let directory = self.state.access_directory();
-        let account = self
-            .state
-            .approval_context(&directory, clock::wall_ms())
-            .account_id(caller.user());
-        self.state
-            .proposal_index()
-            .check_open_proposal_limit(caller.user(), account)
-            .map_err(|rejection| match rejection {
-                ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
-                rejection => rejection_error(rejection),
-            })?;
+        self.check_open_proposal_limit(caller, &proposed_changes).await?;
         match time {
             Some(time) => self.prepare_schedule(caller, time, 0, proposed_changes).await,
             None => Ok(()),
         }
+    }
+
+    /// Rejects a proposal beyond the limits before its contents reach the log. One that may repeat an open proposal is
+    /// left to the state machine.
+    async fn check_open_proposal_limit(&self, caller: &Caller, changes: &[ProposedChange]) -> Result<()> {
+        let account = {
+            let directory = self.state.access_directory();
+            let context = self.state.approval_context(&directory, clock::wall_ms());
+            context.account_id(caller.user())
+        };
+        let index = self.state.proposal_index();
+        let Err(rejection) = index.check_open_proposal_limit(caller.user(), account) else {
+            return Ok(());
+        };
+
+        let new_md5s = |changes: &[ProposedChange]| {
+            BTreeSet::from_iter(changes.iter().map(|change| change.new_md5.clone()))
+        };
+        for id in index.open_ids_of(caller.user(), account) {
+            let open = read_storage(&self.state, move |state| state.proposal(id)).await?;
+            if open.is_some_and(|open| new_md5s(&open.configs) == new_md5s(changes)) {
+                return Ok(());
+            }
+        }
+        Err(rejection_error(rejection))
     }
 
     /// Rejects a scheduled time at which publishing is already known to fail, and sets `time.is_guarded`. `id` is the
@@ -510,14 +534,20 @@ self.check_predecessors_approved(existing.clone()).await?;
             )));
         }
 
+        for role in rules.iter().filter_map(Rule::role) {
+            check_name("role", role)?;
+            if !self.state.has_feature(Feature::ApproverRoles) {
+                return Err(Error::FeatureLevel(
+                    "approver roles require feature level 9: finish the upgrade of all nodes first"
+                        .to_owned(),
+                ));
+            }
+        }
+
         // A stored rule must stay valid, because removing it needs approvals.
         let all_rules = self.state.approval_rules();
         let stored = all_rules.for_namespace(&namespace);
-        let is_stored = |rule: &Rule| {
-            stored
-                .iter()
-                .any(|other| other.group_name == rule.group_name && other.data_id == rule.data_id)
-        };
+        let is_stored = |rule: &Rule| stored.iter().any(|other| other.has_same_patterns(rule));
         let mut new_rules = rules.iter().filter(|rule| !is_stored(rule));
         match new_rules.find_map(Rule::impossible_pattern) {
             Some(pattern) => Err(impossible_pattern_error(pattern)),
@@ -525,13 +555,19 @@ self.check_predecessors_approved(existing.clone()).await?;
         }
     }
 
-    async fn commit(&self, caller: &Caller, edit: ProposalEdit) -> Result<u64> {
+    async fn commit(&self, caller: &Caller, edit: ProposalEdit) -> Result<EditedProposal> {
+        let edited = |id, is_existing| EditedProposal {
+            id,
+            warnings: BTreeMap::new(),
+            is_existing,
+        };
         let reason = match self
             .log
             .propose(caller, Command::Proposal(Box::new(edit)))
             .await?
         {
-            Outcome::ProposalDone(id) => return Ok(id),
+            Outcome::ProposalDone(id) => return Ok(edited(id, false)),
+            Outcome::ProposalFound(id) => return Ok(edited(id, true)),
             Outcome::ProposalRefused(rejection) => return Err(rejection_error(rejection)),
             Outcome::BatchRefused { reason, .. } => reason,
             Outcome::ResourceRefused => BatchStepError::PreconditionFailed,

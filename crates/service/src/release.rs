@@ -28,6 +28,7 @@ pub use self::edit_base::EditBase;
 pub(crate) use self::model::References;
 use self::model::ReleaseEntryKind;
 pub use self::model::{Release, ValidatedPublish};
+use super::access::unapproved_writes::describe_target;
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
@@ -332,6 +333,8 @@ impl Releases {
         if let Some(id) = multi_part.and_then(|multi_part| multi_part.continued_id) {
             Box::pin(self.check_release_author(caller, id)).await?;
         }
+        let is_recorded = caller.application_write.is_some() && !caller.release_options.is_dry_run;
+        let recorded_target = is_recorded.then(|| describe_target(&command));
         let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
         } else if let Some(multi_part) = multi_part {
@@ -339,6 +342,9 @@ impl Releases {
         } else {
             Some(self.log.propose(caller, command).await?)
         };
+        if let (Some(Outcome::ApprovalMissing), Some(target)) = (outcome, recorded_target) {
+            self.access.record_unapproved_write(caller, &target);
+        }
         match outcome {
             Some(Outcome::Released(id)) => Ok(Some(id)),
             None => Ok(None),
@@ -405,6 +411,8 @@ impl Releases {
         }
         let mut edited = self.proposals.edit(caller, edit).await?;
         result.proposal = Some(edited.id);
+        result.is_existing = edited.is_existing;
+        result.warnings.extend(edited.repetition_warning());
         result.warnings.extend(self.proposals.warnings(edited.id).await);
         // The warnings above already say whether the new proposal is outdated.
         edited.warnings.remove(&edited.id);

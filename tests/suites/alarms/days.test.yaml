@@ -23,6 +23,16 @@ tests:
       - {eval_time: 1h, expr: *firing}
       - {eval_time: 1h2m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosDiskFullTomorrow", instance="ill"}'}]}
 
+  - name: GrayReleaseOld
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_config_oldest_gray_release_age_seconds{instance="ill"}', values: 601200+60x80}
+      - {series: 'rnacos_config_oldest_gray_release_age_seconds{instance="ended"}', values: 601200+60x64 0x16}
+      - {series: 'rnacos_config_oldest_gray_release_age_seconds{instance="well"}', values: 0+60x80}
+    promql_expr_test:
+      - {eval_time: 1h8m, expr: *firing}
+      - {eval_time: 1h12m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosGrayReleaseOld", instance="ill"}'}]}
+
   - name: SnapshotsDamaged
     interval: 1m
     input_series:

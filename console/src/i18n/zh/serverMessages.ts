@@ -37,6 +37,19 @@ export const server: Record<string, string> = {
   'too many concurrent searches, exports and downloads: try again later': '同时进行的搜索、导出和下载过多：请稍后重试',
   'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY':
     '此变更须先经他人审批：请在控制台提交审批',
+  'the role ROLE_EMERGENCY is missing: only a logged-in user with this role can publish in an emergency, so others must approve this change first':
+    '缺少 ROLE_EMERGENCY 角色：只有拥有该角色的已登录用户才能紧急发布，因此此变更须先经他人审批',
+  'you do not have the approver role that the approval rule requires: a user with that role must approve it':
+    '你没有审批规则要求的审批角色：须由拥有该角色的用户批准',
+  'too few users can approve this proposal: assign the approver role to more users with write permission. Accounts created after the proposal cannot approve it, so propose it again after adding a user':
+    '能批准该变更申请的用户不足：请为更多有写权限的用户分配审批角色。晚于变更申请创建的账号不能批准，新增账号后请重新提交',
+  'too few users can approve changes to {}/{}: a proposal of an approver or an API token requires {} users with the role {} and write permission, and the cluster has {}. Assign the role to more users':
+    '能批准 {1}/{2} 变更的用户不足：{5} 人拥有角色 {4} 和写权限，而审批人或 API 令牌提交的申请需要 {3} 人。请为更多用户分配该角色',
+  'your proposal {} already has these changes, so no new proposal was opened':
+    '你的变更申请 {1} 已包含这些变更，因此没有创建新的申请',
+  'approver roles require feature level 9: finish the upgrade of all nodes first':
+    '审批角色需要功能级别 9：请先完成所有节点的升级',
+  'an approval rule covers {}': '{1} 受审批规则约束',
   'undo requires exactly one of the fields `releases` and `reason`': '撤销需要指定 releases 或 reason 之一',
   'unknown field {} in a config change': '变更中没有字段 {1}',
   'this endpoint publishes immediately: use /v3/console/rnacos/releases for dry runs, proposals and scheduled releases':

@@ -132,6 +132,10 @@ pub(crate) enum ConfigCommand {
         /// other user has changed it since it was created.
         #[arg(long)]
         revision: Option<u64>,
+        /// Wait until all listeners of the changed configs have the new versions. Exit with code 1 if any listener does
+        /// not have them within this timeout (30 seconds if no value is specified).
+        #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30")]
+        wait: Option<u64>,
         #[command(flatten)]
         server: ConnectionArgs,
     },

@@ -238,6 +238,11 @@ pub(crate) struct ApprovalRuleOptions {
     /// Also apply the rule to MCP servers, agents, prompts and skills.
     #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
     pub(crate) with_ai: bool,
+    /// Accept approvals only from users with this role, so that the account of an application cannot approve. Approvers
+    /// still need write permission. If omitted, the rule keeps its role; `''` removes it. Changing or removing the role
+    /// relaxes the rule.
+    #[arg(long, value_name = "ROLE", requires = "count")]
+    pub(crate) approver_role: Option<String>,
     /// Submit the approval rule as a proposal, with this reason. Relaxing a rule requires approval from other
     /// administrators.
     #[arg(long, value_name = "REASON", requires = "count")]

@@ -16,7 +16,7 @@ use domain::model::gray_step::{GrayAction, GrayStepPlan};
 use engine::clock;
 
 /// Interval at which the listeners of a config are polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of gray version listeners that are listed in the output of a stable publish.
 const PRINTED_GRAY_LISTENERS_MAX: usize = 20;
 
@@ -98,11 +98,29 @@ struct DeliveryProgress {
     pending: Vec<String>,
 }
 
+/// The state of a [`Delivery`] at one moment.
+pub(super) struct DeliveryStatus {
+    pub(super) is_complete: bool,
+    pub(super) has_listeners: bool,
+    pub(super) summary: String,
+}
+
 impl Delivery {
     pub(super) fn of_stable_version(content: &str, listeners_before: Listeners) -> Delivery {
         Delivery::new("", content, listeners_before, |client| {
             client.gray_name.is_empty()
         })
+    }
+
+    /// The delivery of a version whose content has this MD5, to the clients that listen to that version.
+    pub(super) fn of_version(gray_name: &str, md5: Md5, listeners_before: Listeners) -> Delivery {
+        let mut expected_listeners = listeners_before.clients;
+        expected_listeners.retain(|client| client.gray_name == gray_name);
+        Delivery {
+            gray_name: gray_name.to_owned(),
+            md5,
+            expected_listeners,
+        }
     }
 
     pub(super) fn of_gray_step(plan: &GrayStepPlan, listeners_before: Listeners) -> Delivery {
@@ -145,6 +163,16 @@ impl Delivery {
                 .into_iter()
                 .filter(is_recipient)
                 .collect(),
+        }
+    }
+
+    /// Compares the content with what the listeners have now.
+    pub(super) fn status(&self, listeners: &Listeners) -> DeliveryStatus {
+        let progress = self.progress(listeners);
+        DeliveryStatus {
+            is_complete: self.is_complete(listeners, &progress),
+            has_listeners: progress.total > 0 || listeners.listening > 0,
+            summary: self.summary(listeners, &progress),
         }
     }
 

@@ -10,10 +10,13 @@ use serde_json::{Value, json};
 
 use self::review::Review;
 pub(super) use self::review::escape_lines;
+use super::release_wait::{AwaitedChange, ReleaseWait};
 use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::{parse_response, warn};
+use crate::release_report::release_output;
 use crate::{CommandResult, Context, Failure, Output};
+use client::ReleaseResult;
 use domain::api::proposals::ListedProposal;
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use domain::proposal::{Proposal, ProposalStatus};
@@ -217,7 +220,12 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
 
 /// Publishes the given revision of a proposal. Without a revision, publishes the current one only if a user
 /// has reviewed it.
-pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
+pub(super) async fn publish(
+    mut context: Context,
+    id: u64,
+    revision: Option<u64>,
+    wait_seconds: Option<u64>,
+) -> CommandResult {
     let revision = match revision {
         Some(revision) => {
             confirm_if_protected(&mut context, "publish", id, revision).await?;
@@ -233,6 +241,13 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
         }
         None => revision_for_unattended_use(&fetch_proposal(&mut context, id).await?.0)?,
     };
+    let mut wait = None;
+    if let Some(seconds) = wait_seconds {
+        let (listed, _) = fetch_proposal(&mut context, id).await?;
+        let changes = AwaitedChange::of_proposal(&listed.shown.proposal.configs);
+        wait = Some(ReleaseWait::prepare(&mut context, &changes, seconds).await?);
+    }
+
     send_proposal_action(
         &mut context,
         "publish",
@@ -240,7 +255,26 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
         &[("revision", &revision.to_string())],
     )
     .await?;
-    Ok(Output::success(context.json, format!("published proposal {id}")))
+    let output = published_output(&mut context, id).await;
+    Ok(match wait {
+        Some(wait) => wait.finish(&mut context, output).await,
+        None => output,
+    })
+}
+
+/// Reports that a proposal was published, with the ID of its release.
+async fn published_output(context: &mut Context, id: u64) -> Output {
+    let mut released = ReleaseResult::default();
+    match fetch_proposal(context, id).await {
+        Ok((listed, _)) => released.release = listed.shown.proposal.release,
+        Err(error) => warn(format_args!(
+            "failed to read the release ID of proposal {id}: {error}"
+        )),
+    }
+
+    let release = released.release.map(|release| format!(" as release {release}"));
+    let sentence = format!("published proposal {id}{}", release.unwrap_or_default());
+    release_output(context, sentence, &released)
 }
 
 /// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content

@@ -10,6 +10,7 @@ use crate::{Context, Failure};
 use client::{Client, ClientError};
 use domain::access::{ADMINISTRATOR_ROLE, normalize_pattern};
 use domain::model::Reason;
+use domain::proposal::EMERGENCY_ROLE;
 use engine::local_command::{
     ACCESS_REMAINS_MESSAGE, LocalCommand, LocalResponse, new_role_warning, resource_warning,
 };
@@ -179,7 +180,7 @@ async fn warning(command: &LocalCommand, client: &mut Client) -> client::Result<
                 &Vec::from_iter(all.iter().map(|it| (it.id.as_str(), it.name.as_str()))),
             )
         }
-        LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE => {
+        LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE && role != EMERGENCY_ROLE => {
             (!role_exists(client, role).await?).then(|| new_role_warning(role))
         }
         _ => None,

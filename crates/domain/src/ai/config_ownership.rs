@@ -16,15 +16,14 @@ pub fn ai_config_owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'
     Some(&*attributes.app_name).filter(|name| is_tagged && !name.is_empty())
 }
 
-/// Whether a config is only internal storage for an MCP server or an agent. Users may have their own group named
-/// `agent`.
-pub fn is_internal_ai_config(group: &str, attributes: &Attributes) -> bool {
-    is_mcp_group(group) || ai_config_owner(group, attributes).is_some()
-}
-
 /// Whether a config stores an agent. Agents can have any Data ID, so only the tag identifies them.
 pub(crate) fn is_agent_config(group: &str, attributes: &Attributes) -> bool {
-    !is_mcp_group(group) && ai_config_owner(group, attributes).is_some()
+    is_agent_group(group) && ai_config_owner(group, attributes).is_some()
+}
+
+/// Whether the registry stores agents in this group. Users may have their own configs in it.
+pub(crate) fn is_agent_group(group: &str) -> bool {
+    [agent::AGENT_SUMMARY_GROUP, agent::AGENT_CARD_GROUP].contains(&group)
 }
 
 /// Whether a config has a name under which the registry stores a part of an MCP server.

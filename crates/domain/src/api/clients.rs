@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::overload::Limit;
 
-/// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
+/// Requests of applications that were rejected, or would be if logins were required, as recorded on all nodes in the
+/// last 24 hours.
 #[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterUnauthorizedRequests {
@@ -40,6 +41,9 @@ pub struct UnauthorizedRequestSummary {
     /// True if the requests were rejected; false if they were served because no login was required.
     #[serde(default)]
     pub refused: bool,
+    /// True if an approval rule rejected the requests. Such an entry says nothing about the client's credentials.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_approval: bool,
     /// Number of requests.
     pub count: u64,
     /// Time of the first request, as Unix time in milliseconds.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::proposal::exemptions::Exemption;
 use crate::proposal::review::ProposalView;
 use crate::proposal::{Rule, RulesPreview};
 
@@ -16,6 +17,9 @@ pub struct ListedProposal {
     pub shown: ProposalView,
     /// Whether the caller may write every resource that the proposal changes.
     pub can_publish: bool,
+    /// Whether an approval of the caller would be accepted.
+    #[serde(default)]
+    pub can_approve: bool,
     /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_changed_by_others: Option<bool>,
@@ -28,11 +32,17 @@ pub struct ListedProposal {
     pub schedule_warning: Option<String>,
 }
 
-/// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
+/// The approval rules of a namespace. All fields except `rules` and `exemptions` are only filled in for administrators.
 #[derive(Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ApprovalRulesView {
     /// The approval rules.
     pub rules: Vec<Rule>,
+    /// The configs that the rules, or the previewed rules, do not cover because applications write them.
+    #[serde(default)]
+    pub exemptions: Vec<Exemption>,
+    /// Whether the previewed rules relax the stored ones, so that they need approvals themselves.
+    #[serde(default)]
+    pub relaxes: bool,
     /// Number of recent config changes of each API token or anonymous address.
     pub programs: BTreeMap<String, u64>,
     /// The rules that match no existing config, which may be a typing error.
@@ -48,6 +58,9 @@ pub struct ApprovalRulesView {
 pub struct SavedProposalJson {
     /// ID of the proposal; null in a dry run.
     pub id: Option<u64>,
+    /// True if the caller's open proposal already had these changes, so that no new one was opened.
+    #[serde(default, rename = "existing", skip_serializing_if = "std::ops::Not::not")]
+    pub is_existing: bool,
     /// Problems that would block publishing.
     pub warnings: Vec<String>,
 }

@@ -14,6 +14,9 @@ pub struct ReleaseResult {
     pub release: Option<u64>,
     /// ID of the proposal that was created from the release.
     pub proposal: Option<u64>,
+    /// True if the caller's open proposal already had these changes, so that no new one was opened.
+    #[serde(default, rename = "existing", skip_serializing_if = "std::ops::Not::not")]
+    pub is_existing: bool,
     /// IDs of additional proposals that were created, because each prompt and skill needs a separate
     /// proposal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -30,7 +33,10 @@ impl ReleaseResult {
     pub fn merge(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
-            None => self.proposal = part.proposal,
+            None => {
+                self.proposal = part.proposal;
+                self.is_existing = part.is_existing;
+            }
             Some(_) => self.more_proposals.extend(part.proposal),
         }
         self.more_proposals.extend(part.more_proposals);

@@ -2,9 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Proposal, Rules, is_default};
+use super::exemptions::may_be_agent;
+use super::{Proposal, Rule, Rules, is_default};
 use crate::access::Resource;
 use crate::ai::prompts_and_skills::{AiResourceWrite, Key, Kind};
+use crate::application_data::ApplicationData;
 use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use crate::config::published_version::PublishedVersion;
 use crate::model::{ConfigKey, Md5, NamespaceId, SecretPins};
@@ -133,12 +135,17 @@ impl ProposedChange {
         }
     }
 
-    /// Number of approvals that this proposed change requires.
-    pub(super) fn required_approvals(&self, rules: &Rules) -> u32 {
-        match self.ai_resource_key() {
-            Some(key) => rules.required_approvals_for_resource(&key),
-            None => rules.required_approvals(&self.key()),
+    /// The rules that require approvals for this proposed change.
+    pub(super) fn covering_rules<'a>(&self, rules: &'a Rules) -> Vec<&'a Rule> {
+        if let Some(key) = self.ai_resource_key() {
+            return rules.covering_resource(&key);
         }
+
+        let key = self.key();
+        let is_agent = || self.subject.is_some() && may_be_agent(&key);
+        rules.covering_config(&key, || {
+            is_agent() || ApplicationData::of_name(key.group(), key.data_id()).is_some()
+        })
     }
 
     /// Whether both changes target the same version of a config, or the same prompt or skill.

@@ -105,6 +105,16 @@ impl ProposalIndex {
             .map(|(id, _)| *id)
     }
 
+    /// IDs of the open proposals of an author, oldest first.
+    pub fn open_ids_of(&self, name: &str, account: Option<u64>) -> Vec<u64> {
+        let author = (Arc::from(name), account.unwrap_or_default());
+        let open = self
+            .all
+            .iter()
+            .filter(|(_, summary)| summary.is_open && summary.author == author);
+        open.map(|(id, _)| *id).collect()
+    }
+
     /// Checks that an author can open another proposal. `account` is `None` below feature level 4.
     ///
     /// # Errors

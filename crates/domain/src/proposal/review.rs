@@ -17,11 +17,14 @@ pub struct ProposalView {
     pub proposal: Proposal,
     /// Number of required approvals; for a finished proposal, the number received.
     pub needed: u32,
-    /// Number of valid approvals. An approval by a user who is no longer allowed to publish the proposal does not count.
+    /// Number of valid approvals. An approval by a user who is no longer allowed to approve the proposal does not count.
     pub given: u32,
     /// The users in `approvals` whose approvals do not count. Empty for a finished proposal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lapsed_approvals: Vec<String>,
+    /// The approver roles that the rules name for an open proposal. If there are none, write permission is enough.
+    #[serde(default)]
+    pub approver_roles: Vec<String>,
     /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
     /// Whether a config has changed since the proposal was created. It must then be revised before it can be published.
@@ -41,6 +44,12 @@ pub enum Warning {
          the role ROLE_EMERGENCY can make the change"
     )]
     TooFewApprovers,
+    /// Like [`Warning::TooFewApprovers`], under a rule that names an approver role.
+    #[error(
+        "too few users can approve this proposal: assign the approver role to more users with write permission. \
+         Accounts created after the proposal cannot approve it, so propose it again after adding a user"
+    )]
+    TooFewWithRole,
     /// Like [`Warning::TooFewApprovers`], for a proposal that sets approval rules.
     #[error(
         "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \

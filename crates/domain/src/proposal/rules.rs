@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::exemptions::LEVEL_8_EXEMPT_GROUPS;
 use super::is_default;
-use crate::access::{self, ADMINISTRATOR_ROLE, Action, Directory, Resource};
 use crate::ai::prompts_and_skills::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId, validate};
@@ -16,10 +16,8 @@ pub const RULES_MAX: usize = 100;
 /// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
-/// Config groups that an approval rule covers only if it names them explicitly: first the groups that applications
-/// write to automatically, then those that represent prompts and skills.
-const GROUPS_EXCLUDED_FROM_WILDCARDS: [&str; 9] = [
-    "mapping",
+/// The groups that rules must name to cover MCP servers, agents, prompts and skills.
+pub const AI_GROUPS: &[&str] = &[
     "mcp-server-versions",
     "mcp-server",
     "mcp-tools",
@@ -29,15 +27,6 @@ const GROUPS_EXCLUDED_FROM_WILDCARDS: [&str; 9] = [
     "prompt",
     "skill",
 ];
-
-/// The groups that rules must name to cover MCP servers, agents, prompts and skills.
-pub const AI_GROUPS: &[&str] = GROUPS_EXCLUDED_FROM_WILDCARDS.split_at(1).1;
-
-/// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
-const APPLICATION_WRITTEN_GROUPS: &[&str] = GROUPS_EXCLUDED_FROM_WILDCARDS.split_at(7).0;
-
-/// Maximum number of names in each list of a [`RulesPreview`].
-const PREVIEW_NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -54,98 +43,10 @@ pub struct Rule {
     /// sets this from feature level 4; older rules cover only the configs in those groups.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
-}
-
-/// The effect of approval rules on the users of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RulesPreview {
-    /// For each rule, up to 100 users who could approve all changes that the rule covers.
-    pub approvers: Vec<Vec<String>>,
-    /// Up to 100 administrators. They approve changes that relax the rules.
-    pub administrators: Vec<String>,
-    /// Groups that no approval rule covers, because a rule must name them explicitly.
-    pub left_open: Vec<String>,
-    /// Warnings about rules for which there are too few approvers.
-    pub warnings: Vec<String>,
-    /// Those of `warnings` that are about a rule that covers less than its group suggests.
-    #[serde(default)]
-    pub coverage_warnings: Vec<String>,
-}
-
-impl RulesPreview {
-    /// Computes the effect of a namespace's rules with the current users.
-    pub fn for_namespace(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> RulesPreview {
-        let find_users = |is_eligible: &dyn Fn(&str) -> bool| -> Vec<String> {
-            let eligible_users = directory
-                .users()
-                .filter(|(name, user)| user.is_active() && is_eligible(name));
-            eligible_users
-                .take(PREVIEW_NAMES_MAX)
-                .map(|(name, _)| name.to_owned())
-                .collect()
-        };
-        let mut preview = RulesPreview {
-            administrators: find_users(&|name| directory.has_role(name, ADMINISTRATOR_ROLE)),
-            ..RulesPreview::default()
-        };
-        for rule in rules {
-            let [group, name] = [&rule.group_name, &rule.data_id]
-                .map(|text| if text.is_empty() { "*" } else { text.as_str() });
-            let target = if rule.covers_resources {
-                Resource::for_ai_resource(namespace, Some(name))
-            } else {
-                Resource {
-                    group: Some(group),
-                    name: Some(name),
-                    ..Resource::all_in_namespace(access::Kind::Config, namespace.as_str())
-                }
-            };
-            let eligible_users = find_users(&|user| {
-                directory.permits_action(directory.user_roles(user), &target, Action::Write)
-            });
-            let count = eligible_users.len();
-            let needed = rule.approvals as usize + 1;
-            if rule.approvals > 0 && count < needed {
-                let text = format!(
-                    "too few users can approve changes to {group}/{name}: the rule requires {needed} users with \
-                     write permission, including the author, and the cluster has {count}. Grant write permission to \
-                     more users"
-                );
-                preview.warnings.push(text);
-            }
-            if rule.approvals > 0 && !rule.covers_resources && Kind::parse(group).is_some() {
-                let text = format!(
-                    "the approval rule for group {group} applies only to configs. To include prompts and skills, set \
-                     the rule again"
-                );
-                preview.coverage_warnings.push(text.clone());
-                preview.warnings.push(text);
-            }
-            preview.approvers.push(eligible_users);
-        }
-        let max_required_approvals = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
-        let count = preview.administrators.len();
-        let needed = max_required_approvals as usize + 1;
-        if max_required_approvals > 0 && count < needed {
-            let text = format!(
-                "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \
-                 assign the role {ADMINISTRATOR_ROLE} in the console, or run `rnacos role add {ADMINISTRATOR_ROLE} USER`"
-            );
-            preview.warnings.push(text);
-        }
-        let is_named_by_rule = |group: &str| {
-            let covers =
-                |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
-            rules.iter().filter(covers).any(|rule| rule.group_name == group)
-        };
-        preview.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
-            .into_iter()
-            .filter(|group| !is_named_by_rule(group))
-            .map(str::to_owned)
-            .collect();
-        preview
-    }
+    /// The role that approvers need, in addition to write permission. In a request, omitting it keeps the role of the
+    /// stored rule with the same patterns, and an empty string removes that role. Feature level 9.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approver_role: Option<String>,
 }
 
 impl Rule {
@@ -155,8 +56,19 @@ impl Rule {
     pub fn to_stored_form(&self, has_proposal_checks: bool) -> Rule {
         Rule {
             covers_resources: has_proposal_checks && Kind::parse(&self.group_name).is_some(),
+            approver_role: self.role().map(str::to_owned),
             ..self.clone()
         }
+    }
+
+    /// The role that approvers need; `None` if write permission is enough.
+    pub fn role(&self) -> Option<&str> {
+        self.approver_role.as_deref().filter(|role| !role.is_empty())
+    }
+
+    /// Whether both rules have the same group and Data ID patterns.
+    pub fn has_same_patterns(&self, other: &Rule) -> bool {
+        self.group_name == other.group_name && self.data_id == other.data_id
     }
 
     /// The pattern that prevents the rule from ever applying, if there is one.
@@ -181,65 +93,110 @@ impl Rule {
         !covers_all && !AI_GROUPS.contains(&self.group_name.as_str())
     }
 
-    /// Whether the rule applies to a config of its namespace.
-    pub fn matches_config(&self, key: &ConfigKey) -> bool {
-        let may_cover_group =
-            self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
-        may_cover_group
+    /// Whether the rule applies to a config of its namespace. An exempt config is covered only by a rule that names its
+    /// group.
+    pub fn matches_config(&self, key: &ConfigKey, is_exempt: bool) -> bool {
+        (!is_exempt || self.group_name == key.group())
             && Pattern::blur(&self.group_name).matches(key.group())
             && Pattern::blur(&self.data_id).matches(key.data_id())
     }
 }
 
-/// The approval rules, by namespace.
+/// The approval rules of all namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rules(BTreeMap<NamespaceId, Vec<Rule>>);
+pub struct Rules {
+    by_namespace: BTreeMap<NamespaceId, Vec<Rule>>,
+    /// Whether wildcards skip application data, as they do from feature level 9. Otherwise they skip entire groups.
+    pub(crate) skips_application_data: bool,
+}
 
 impl Rules {
     /// Replaces the approval rules of a namespace.
     pub fn set(&mut self, namespace: NamespaceId, rules: Vec<Rule>) {
         if rules.is_empty() {
-            self.0.remove(&namespace);
+            self.by_namespace.remove(&namespace);
         } else {
-            self.0.insert(namespace, rules);
+            self.by_namespace.insert(namespace, rules);
         }
     }
 
     /// Whether any rule requires approvals.
     pub fn any_requires_approval(&self) -> bool {
-        self.0.values().flatten().any(|rule| rule.approvals > 0)
+        self.by_namespace
+            .values()
+            .flatten()
+            .any(|rule| rule.approvals > 0)
     }
 
     /// The approval rules of a namespace.
     pub fn for_namespace(&self, namespace: &NamespaceId) -> &[Rule] {
-        self.0.get(namespace).map_or(&[], Vec::as_slice)
+        self.by_namespace.get(namespace).map_or(&[], Vec::as_slice)
     }
 
-    /// Number of approvals required to change this config.
-    pub fn required_approvals(&self, key: &ConfigKey) -> u32 {
-        if self.0.is_empty() {
-            return 0;
+    /// Whether only a rule that names the group covers a change of this config.
+    pub fn is_exempt(&self, key: &ConfigKey, is_application_data: bool) -> bool {
+        if self.skips_application_data {
+            is_application_data
+        } else {
+            LEVEL_8_EXEMPT_GROUPS.contains(&key.group())
         }
-        let rules = self.for_namespace(&NamespaceId::new(key.namespace())).iter();
-        let needed = rules
-            .filter(|rule| rule.matches_config(key))
-            .map(|rule| rule.approvals);
-        needed.max().unwrap_or_default()
     }
 
-    /// Number of approvals required to change this prompt or skill. Below feature level 4 this is always 0.
-    pub fn required_approvals_for_resource(&self, key: &Key) -> u32 {
+    /// The rules that require approvals for a change of this config. `is_application_data` is called only if its
+    /// namespace has rules.
+    pub(super) fn covering_config(
+        &self,
+        key: &ConfigKey,
+        is_application_data: impl FnOnce() -> bool,
+    ) -> Vec<&Rule> {
+        if self.by_namespace.is_empty() {
+            return Vec::new();
+        }
+
+        let rules = self.for_namespace(&NamespaceId::new(key.namespace()));
+        let is_exempt = !rules.is_empty() && self.is_exempt(key, is_application_data());
+        let covers = |rule: &&Rule| rule.approvals > 0 && rule.matches_config(key, is_exempt);
+        rules.iter().filter(covers).collect()
+    }
+
+    /// The rules that require approvals for a change of this prompt or skill. Below feature level 4 there are none.
+    pub(crate) fn covering_resource(&self, key: &Key) -> Vec<&Rule> {
         let covers = |rule: &&Rule| {
-            rule.covers_resources
+            rule.approvals > 0
+                && rule.covers_resources
                 && rule.group_name == key.kind.as_str()
                 && Pattern::blur(&rule.data_id).matches(&key.name)
         };
-        let needed = self
-            .for_namespace(&key.namespace)
+        self.for_namespace(&key.namespace).iter().filter(covers).collect()
+    }
+
+    /// Number of approvals required to change this config.
+    pub fn required_approvals(&self, key: &ConfigKey, is_application_data: impl FnOnce() -> bool) -> u32 {
+        let covering = self.covering_config(key, is_application_data);
+        covering
             .iter()
-            .filter(covers)
-            .map(|rule| rule.approvals);
-        needed.max().unwrap_or_default()
+            .map(|rule| rule.approvals)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Returns `new_rules`, in which each rule that omits its approver role has that of the stored rule with the same
+    /// patterns. So a client that does not know about roles cannot remove one.
+    pub fn with_stored_roles(&self, namespace: &NamespaceId, new_rules: &[Rule]) -> Vec<Rule> {
+        let is_repeated = |stored: &Rule| {
+            new_rules
+                .iter()
+                .any(|rule| rule.has_same_patterns(stored) && rule.role() == stored.role())
+        };
+        let mut omitted = Vec::from_iter(self.for_namespace(namespace));
+        omitted.retain(|stored| stored.role().is_some() && !is_repeated(stored));
+
+        let mut completed = new_rules.to_vec();
+        for rule in completed.iter_mut().filter(|rule| rule.approver_role.is_none()) {
+            let stored = omitted.iter().find(|stored| stored.has_same_patterns(rule));
+            rule.approver_role = stored.and_then(|stored| stored.approver_role.clone());
+        }
+        completed
     }
 
     /// Whether a rule of this namespace requires approvals.
@@ -261,11 +218,13 @@ impl Rules {
         namespace: &NamespaceId,
         new_rules: &[Rule],
     ) -> u32 {
+        let new_rules = self.with_stored_roles(namespace, new_rules);
         let is_preserved = |rule: &Rule| {
-            let mut same_pattern_rules = new_rules
-                .iter()
-                .filter(|other| other.group_name == rule.group_name && other.data_id == rule.data_id);
-            rule.approvals == 0 || same_pattern_rules.any(|other| other.approvals >= rule.approvals)
+            let is_as_strict = |other: &Rule| {
+                let keeps_role = rule.role().is_none() || other.role() == rule.role();
+                other.has_same_patterns(rule) && other.approvals >= rule.approvals && keeps_role
+            };
+            rule.approvals == 0 || new_rules.iter().any(is_as_strict)
         };
         let current_rules = self.for_namespace(namespace);
         if current_rules.iter().all(is_preserved) {

@@ -527,6 +527,11 @@ impl State {
             if Feature::DefaultHealthChecks.is_enabled_at_level(level) {
                 self.enable_health_checks_if_new(pending, index)?;
             }
+            if Feature::ApplicationData.is_enabled_at_level(level) {
+                self.rules.skips_application_data = true;
+                // Without rules, the change has no effect until they are set, which publishes it.
+                pending.proposals_changed |= self.rules.any_requires_approval();
+            }
             pending.digest -= Digest::of_feature_level(self.level);
             pending.digest += Digest::of_feature_level(level);
             self.level = level;

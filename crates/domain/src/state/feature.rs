@@ -66,6 +66,9 @@ features! {
     RepeatedPublishes = 9, "Publishes that change nothing do not push versions out of the history";
     AttributePreconditions = 9, "A change checks the attributes that it is based on atomically, like the content";
     DefaultHealthChecks = 9, "A cluster that is created at this level checks the health of persistent instances by default";
+    ApplicationData = 9, "Wildcard approval rules skip exactly the configs that applications write for themselves";
+    ApproverRoles = 9, "An approval rule can name the role that may approve";
+    RepeatedProposals = 9, "Proposing the same changes again returns the open proposal; a published one stores its release ID";
     ProposalWarnings = 9, "A proposal stores the warnings that its author got, for its approvers";
     DisabledWebhookPeriods = 9, "A webhook that is enabled again sends exactly the changes that were pending";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";

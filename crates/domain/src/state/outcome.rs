@@ -73,6 +73,8 @@ pub enum Outcome {
     ApprovalMissing,
     /// The proposal with this ID was changed or published.
     ProposalDone(u64),
+    /// The author's open proposal with this ID has the same changes. Nothing was changed.
+    ProposalFound(u64),
     /// The change to a proposal was rejected.
     ProposalRefused(ProposalError),
     /// A config batch was applied. Contains the number of config versions published or removed.
@@ -160,6 +162,7 @@ impl Outcome {
             Outcome::SecretRefused(error) => (63, variant_index(&SECRET_ERRORS, &error), 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
+            Outcome::ProposalFound(id) => (70, id, 0),
             Outcome::ProposalRefused(rejection) => (46, variant_index(&PROPOSAL_REJECTIONS, &rejection), 0),
             Outcome::BatchRefused {
                 position: step,
@@ -215,6 +218,7 @@ impl Outcome {
             63 => Outcome::SecretRefused(*variant_at_index(&SECRET_ERRORS, first)?),
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
+            70 => Outcome::ProposalFound(first),
             46 => Outcome::ProposalRefused(*variant_at_index(&PROPOSAL_REJECTIONS, first)?),
             33 => Outcome::BatchRefused {
                 position: number()?,
@@ -284,7 +288,7 @@ const SECRET_ERRORS: [SecretError; 5] = [
     SecretError::TooManyVersions,
     SecretError::Superseded,
 ];
-const PROPOSAL_REJECTIONS: [ProposalError; 13] = [
+const PROPOSAL_REJECTIONS: [ProposalError; 14] = [
     ProposalError::Missing,
     ProposalError::Ended,
     ProposalError::Superseded,
@@ -298,6 +302,7 @@ const PROPOSAL_REJECTIONS: [ProposalError; 13] = [
     ProposalError::TooManyOwn,
     ProposalError::TooManyOpen,
     ProposalError::RotationOutdated,
+    ProposalError::NoApproverRole,
 ];
 const INVALID_COMMANDS: [InvalidCommand; 3] = [
     InvalidCommand::Malformed,
@@ -343,6 +348,7 @@ mod tests {
             Outcome::ResourceRefused,
             Outcome::ApprovalMissing,
             Outcome::ProposalDone(7),
+            Outcome::ProposalFound(7),
             Outcome::Released(8),
             Outcome::BasesStored {
                 revision: 3,

@@ -1,5 +1,6 @@
 //! Read access to the state.
 
+mod approvers;
 mod audit;
 mod follow;
 mod lock;
@@ -10,6 +11,7 @@ mod prompts_and_skills;
 mod proposal;
 mod push;
 mod release;
+mod repeated_proposal;
 mod schedules;
 mod secret;
 mod trim;
@@ -190,6 +192,15 @@ impl Reader {
             stable: self.get(key),
             grays: self.gray_versions(key),
         }
+    }
+
+    /// When the oldest running gray release started, as Unix time in milliseconds; `None` if there is none.
+    pub fn oldest_gray_release_ms(&self) -> Option<i64> {
+        let oldest_of = |key: &ConfigKey| {
+            let grays = self.gray_versions(key);
+            grays.as_slice().iter().map(|gray| gray.created_ms).min()
+        };
+        self.keys_with_gray_versions().iter().filter_map(oldest_of).min()
     }
 
     /// Returns one gray version of a config.

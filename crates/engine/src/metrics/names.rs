@@ -169,6 +169,7 @@ families! {
         verifying the checksums of all its LSM table files. 0 if no verification has finished since startup.";
     CONFIGS = Gauge "rnacos_configs" "Configs on this node.";
     CONFIGS_WITH_GRAY_VERSIONS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other gray versions.";
+    OLDEST_GRAY_RELEASE_AGE = Gauge "rnacos_config_oldest_gray_release_age_seconds" "Time since the oldest running gray release started; 0 if there is none.";
     NAMESPACES = Gauge "rnacos_namespaces" "Namespaces created by users.";
     NAMING_READY = Gauge "rnacos_naming_ready" "1 while this node serves reads of the service registry. 0 while it loads the registry, or waits for clients \
          after a restart.";
@@ -219,7 +220,7 @@ families! {
     SYSTEM_LOAD = Gauge "system_load_average_1m" "Load average of the machine during the last minute, as in Nacos.";
     REFUSABLE = Counter "rnacos_requests_without_rights_total" "Client requests that were served but would be rejected with authentication enabled \
          (RNACOS_ENABLE_OPEN_API_AUTH=observe).";
-    REFUSED = Counter "rnacos_requests_refused_total" "Client requests rejected because of missing credentials or permissions. `rnacos clients --refused` lists \
+    REFUSED = Counter "rnacos_requests_refused_total" "Client requests rejected because of missing credentials or permissions, or by an approval rule. `rnacos clients --refused` lists \
          the clients.";
     BUSIEST_CLIENT = Gauge "rnacos_busiest_client_requests_per_second" "Requests per second of the busiest client in the last full minute. `rnacos clients` shows the client.";
     PRESSURE = Gauge "rnacos_pressure" "1 while this node is overloaded and may throttle its busiest clients. Otherwise 0.";

@@ -37,7 +37,7 @@ fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(services
             .access
             .cluster_wide(&services.cluster.peers)
-            .cluster_unauthorized_requests()
+            .cluster_rejected_requests()
             .await)
     })
 }

@@ -14,7 +14,6 @@ use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
 use rnacos_service::base::release_options::{ProposalOptions, ProposalRevision};
-use rnacos_service::proposals::EditedProposal;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -108,13 +107,20 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
         return call.reply_async(async move {
             if caller.release_options.is_dry_run {
                 let warnings = services.proposals.dry_run_edit(&caller, edit).await?;
-                return Ok(SavedProposalJson { id: None, warnings });
+                return Ok(SavedProposalJson {
+                    id: None,
+                    is_existing: false,
+                    warnings,
+                });
             }
-            let EditedProposal { id, warnings } = services.proposals.edit(&caller, edit).await?;
-            let warnings = Vec::from_iter(warnings.into_values());
+            let edited = services.proposals.edit(&caller, edit).await?;
+            let mut warnings = Vec::from_iter(edited.repetition_warning());
+            warnings.extend(services.proposals.warnings(edited.id).await);
+            warnings.extend(edited.warnings.into_values());
             Ok(SavedProposalJson {
-                id: Some(id),
-                warnings: [services.proposals.warnings(id).await, warnings].concat(),
+                id: Some(edited.id),
+                is_existing: edited.is_existing,
+                warnings,
             })
         });
     }
@@ -129,6 +135,7 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
         let released = services.configs.releases.execute(&caller, release).await?;
         Ok(SavedProposalJson {
             id: released.proposal,
+            is_existing: released.is_existing,
             warnings: released.warnings,
         })
     })

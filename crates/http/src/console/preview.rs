@@ -12,9 +12,9 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Kind, Resource};
-use domain::ai::config_ownership::is_internal_ai_config;
 use domain::api::configs::ConfigKeyJson;
 use domain::api::listeners::ClusterDeliveryStatus;
+use domain::application_data::is_internal_ai_config;
 use domain::config::{ConfigHistoryRow, Entry};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
@@ -110,7 +110,7 @@ fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let namespaces = scope.namespaces(services, || Ok(services.namespaces.with_configs()))?;
         let mut all = services.configs.deleted_configs(&namespaces, &visible)?;
-        all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
+        all.retain(|row| !(without_ai && is_internal_ai_config(&row.key, &row.attributes)));
         let deleted = page.paginate(all);
         list.reply(PageJson::with_lazy_items(&deleted, deleted_config_json))
     })

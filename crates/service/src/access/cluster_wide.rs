@@ -1,5 +1,7 @@
 //! Aggregates the login history and the unauthorized request log that each node keeps for its own clients.
 
+use std::cmp::Reverse;
+
 use serde::Serialize;
 
 use super::Access;
@@ -33,32 +35,56 @@ impl Access {
 }
 
 impl ClusterAccess<'_> {
+    /// The unauthorized requests on all nodes, and the writes of applications that an approval rule has rejected.
+    pub async fn cluster_rejected_requests(&self) -> ClusterUnauthorizedRequests {
+        let local_writes = self.access.unapproved_writes.recent_summaries();
+        let (mut all, (writes, _silent)) = tokio::join!(
+            self.cluster_unauthorized_requests(),
+            self.collect_summaries(local_writes, PeerQuery::UnapprovedWrites {}),
+        );
+
+        all.requests
+            .extend(writes.into_iter().map(|write| UnauthorizedRequestSummary {
+                needs_approval: true,
+                ..write
+            }));
+        all.requests.sort_by_key(|request| Reverse(request.last_ms));
+        all
+    }
+
     /// Requests on all nodes that would be rejected if logins were required.
     pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
-        let mut requests = self.access.unauthorized_requests.recent_summaries();
+        let local = self.access.unauthorized_requests.recent_summaries();
+        let (requests, silent) = self.collect_summaries(local, PeerQuery::Observed {}).await;
+        ClusterUnauthorizedRequests {
+            observing: self.access.is_recording_unauthorized_requests(),
+            silent,
+            requests,
+        }
+    }
+
+    /// Adds the summaries of the other nodes to the local `requests`. Also returns the nodes that did not respond.
+    async fn collect_summaries(
+        &self,
+        mut requests: Vec<UnauthorizedRequestSummary>,
+        query: PeerQuery,
+    ) -> (Vec<UnauthorizedRequestSummary>, Vec<u64>) {
         let mut silent = Vec::new();
-        for (member, seen) in self
-            .peers
-            .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})
-            .await
-        {
+        for (member, seen) in self.peers.query::<Vec<UnauthorizedRequestSummary>>(&query).await {
             match seen {
                 Some(seen) => requests.extend(seen),
                 None => silent.push(member.id.0),
             }
         }
         sort_newest_and_truncate(&mut requests);
+
         let directory = self.access.user_directory();
         for request in &mut requests {
             if let Some(source) = directory.login_source(&request.user) {
                 request.source = source.to_string();
             }
         }
-        ClusterUnauthorizedRequests {
-            observing: self.access.is_recording_unauthorized_requests(),
-            silent,
-            requests,
-        }
+        (requests, silent)
     }
 
     /// Successful and failed logins on all nodes.

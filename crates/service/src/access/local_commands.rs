@@ -10,6 +10,7 @@ use super::{Access, ApiArea, Identity};
 use crate::base::caller::Caller;
 use domain::access::{ADMINISTRATOR_ROLE, PasswordHash};
 use domain::model::PageRequest;
+use domain::proposal::EMERGENCY_ROLE;
 use engine::error::{Error, Result};
 use engine::local_command::{
     ACCESS_REMAINS_MESSAGE, LocalCommand, WARNING_PREFIX, new_role_warning, resource_warning,
@@ -125,7 +126,7 @@ impl Access {
                     "{WARNING_PREFIX}approval rules exist, so this change is audited and reported as an emergency change"
                 ))
             }
-            LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE => {
+            LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE && role != EMERGENCY_ROLE => {
                 let directory = self.state.access_directory();
                 let has_members = directory.users().any(|(user, _)| directory.has_role(user, role));
                 let is_new = !has_members && directory.role_permissions(role).next().is_none();

@@ -1,6 +1,7 @@
 //! Records application requests that are rejected, or would be if logins were required. This shows operators which
 //! clients must be updated before they require logins, and which still need updating afterwards.
 
+use std::fmt::Display;
 use std::hash::BuildHasher as _;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -89,13 +90,8 @@ impl UnauthorizedRequestLog {
     }
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
-    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.record(
-            request,
-            RequestDisposition::Rejected,
-            denied.clone(),
-            clock::wall_ms(),
-        );
+    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: impl Display) {
+        self.record(request, RequestDisposition::Rejected, &denied, clock::wall_ms());
         if let Some(silent) = self.log_limiter.record(request.from, clock::now()) {
             let UnauthorizedRequest {
                 from,
@@ -146,7 +142,7 @@ impl UnauthorizedRequestLog {
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
-        denied: AccessDenied,
+        denied: impl Display,
         now_ms: i64,
     ) {
         let count = match answered {
@@ -162,7 +158,7 @@ impl UnauthorizedRequestLog {
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
-        denied: AccessDenied,
+        denied: impl Display,
         now_ms: i64,
         more: u64,
     ) {
@@ -197,6 +193,7 @@ impl UnauthorizedRequestLog {
             request: format!("{} {}", operation.0, operation.1),
             reason: denied.to_string(),
             refused: answered == RequestDisposition::Rejected,
+            needs_approval: false,
             count: 1,
             first_ms: now_ms,
             last_ms: now_ms,

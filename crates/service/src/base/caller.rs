@@ -33,6 +33,8 @@ pub struct Caller {
     pub area: ApiArea,
     /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
     pub request_info: Option<Arc<RequestInfo>>,
+    /// Set for a write of an application, which is recorded in the same way if an approval rule rejects it.
+    pub application_write: Option<Arc<RequestInfo>>,
     /// Whether the caller's changes are committed immediately, proposed for approval, or only validated.
     pub release_options: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
@@ -79,6 +81,11 @@ impl Caller {
         let mut caller = self.clone();
         caller.release_options.is_dry_run = true;
         caller
+    }
+
+    /// Whether the caller has given a reason for publishing without approvals.
+    pub(crate) fn declares_emergency(&self) -> bool {
+        !self.release_options.emergency.trim().is_empty()
     }
 
     /// The user name for the config history and the audit log; empty for an anonymous caller.

@@ -122,6 +122,9 @@ impl ReplicatedLog {
                 Outcome::AccessOutdated if clock::now() < deadline => {}
                 Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
                 Outcome::CasMismatch if guarded.is_some() => return Err(Error::CasMismatch),
+                Outcome::ApprovalMissing if caller.declares_emergency() => {
+                    return Err(Error::NeedsEmergencyRole);
+                }
                 outcome => return Ok(outcome),
             }
         }
@@ -223,7 +226,11 @@ impl ReplicatedLog {
                 .state
                 .access_directory()
                 .has_role(&author.user, EMERGENCY_ROLE);
-        if self.state.approval_rules().command_requires_approval(command) && !is_emergency {
+        let rules = self.state.approval_rules();
+        if rules.command_requires_approval(command, |key| self.state.all_versions(key)) && !is_emergency {
+            if caller.declares_emergency() {
+                return Err(Error::NeedsEmergencyRole);
+            }
             return Ok(Some(Outcome::ApprovalMissing));
         }
         Ok(self.state.predict_rejection(command))

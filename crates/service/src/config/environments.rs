@@ -8,7 +8,7 @@ use super::Configs;
 use super::promotion::content_of;
 use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
-use domain::ai::config_ownership::is_internal_ai_config;
+use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query};
 use domain::environment_keys::{Content, Marks, intended_differences, merge};
 use domain::model::{NamespaceId, Page, PageRequest};
@@ -177,7 +177,7 @@ impl Configs {
                     if [entry.key.data_id(), entry.key.group()]
                         .iter()
                         .any(|name| wanted.name.matches(name))
-                        && !(wanted.without_ai && is_internal_ai_config(entry.key.group(), &entry.attributes))
+                        && !(wanted.without_ai && is_internal_ai_config(&entry.key, &entry.attributes))
                     {
                         all.push((stage, entry));
                     }

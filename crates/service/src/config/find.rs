@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::Configs;
 use crate::search_pattern::SearchPattern;
 use domain::access::VisibilityFilter;
-use domain::ai::config_ownership::is_internal_ai_config;
 pub use domain::api::configs::Line;
+use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
 use engine::error::Result;
@@ -75,7 +75,7 @@ impl ConfigSearchQuery {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
         names.iter().any(|name| self.name.matches(name))
-            && !(self.without_ai && is_internal_ai_config(key.group(), &entry.attributes))
+            && !(self.without_ai && is_internal_ai_config(key, &entry.attributes))
             && (self.group.is_empty() || key.group() == self.group)
             && (self.tag.is_empty() || entry.attributes.tags.iter().any(|tag| **tag == *self.tag))
             && (self.content.is_blank()

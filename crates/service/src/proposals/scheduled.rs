@@ -186,7 +186,7 @@ impl Proposals {
             is_due: true,
             only_removes: self.check_publish(&server_caller, proposal).await?,
         };
-        self.commit(&server_caller, publish.into()).await
+        Ok(self.commit(&server_caller, publish.into()).await?.id)
     }
 
     async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {

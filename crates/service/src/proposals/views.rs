@@ -12,9 +12,10 @@ use domain::access::Action;
 pub use domain::api::proposals::{ApprovalRulesView, ListedProposal};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
+use domain::proposal::exemptions::Exemption;
 use domain::proposal::review::{ProposalView, ProposedContent};
 use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
-use domain::state::{ReadError, Reader};
+use domain::state::{Feature, ReadError, Reader};
 use engine::clock;
 use engine::error::Result;
 
@@ -55,7 +56,9 @@ impl Proposals {
                     }
                 }
                 let schedule_warning = state.schedule_permission_warning(&view.proposal, &directory, now_ms);
+                let is_person = matches!(caller.identity, Identity::User(_));
                 Ok(ListedProposal {
+                    can_approve: is_person && state.can_approve(&view.proposal, caller.user(), now_ms)?,
                     schedule_warning: schedule_warning.map(|warning| warning.to_string()),
                     is_changed_by_others: is_changed.transpose()?,
                     warnings,
@@ -119,22 +122,27 @@ impl Proposals {
         namespace: NamespaceId,
         proposed_rules: Option<ProposedRules>,
     ) -> Result<ApprovalRulesView> {
-        let rules = self.state.approval_rules().for_namespace(&namespace).to_vec();
+        let all_rules = self.state.approval_rules();
+        let rules = all_rules.for_namespace(&namespace).to_vec();
+        let has_application_data = self.state.has_feature(Feature::ApplicationData);
         if self
             .access
             .check_caller_permission(caller, &AccessRequirement::Administrator)
             .is_err()
         {
             return Ok(ApprovalRulesView {
+                exemptions: Exemption::list(&rules, has_application_data),
                 rules,
                 ..ApprovalRulesView::default()
             });
         }
         let mut previewed_rules = rules.clone();
+        let mut relaxes = false;
         if let Some(proposed_rules) = proposed_rules {
             self.check_rules(&proposed_rules)?;
-            previewed_rules = proposed_rules
-                .rules
+            relaxes = !all_rules.is_at_least_as_strict(&namespace, &proposed_rules.rules);
+            previewed_rules = all_rules
+                .with_stored_roles(&namespace, &proposed_rules.rules)
                 .iter()
                 .map(|rule| rule.to_stored_form(true))
                 .collect();
@@ -142,6 +150,8 @@ impl Proposals {
         read_storage(&self.state, move |state| {
             Ok(ApprovalRulesView {
                 rules,
+                exemptions: Exemption::list(&previewed_rules, has_application_data),
+                relaxes,
                 programs: automated_writers(state, &namespace)?,
                 unmatched_rules: unmatched_rules(state, &namespace, &previewed_rules),
                 outlook: Some(RulesPreview::for_namespace(
@@ -156,7 +166,7 @@ impl Proposals {
 
     /// The number of approvals that a change of a config requires.
     pub fn required_approvals(&self, key: &ConfigKey) -> u32 {
-        self.state.approval_rules().required_approvals(key)
+        self.state.required_approvals(key)
     }
 
     /// Whether a client can change configs without an approval in an emergency.
@@ -182,11 +192,16 @@ fn may_see_author_warnings(state: &Reader, access: &Access, caller: &Caller, pro
 fn unmatched_rules(state: &Reader, namespace: &NamespaceId, rules: &[Rule]) -> Vec<Rule> {
     let mut keys = Vec::new();
     state.for_each_key(namespace, |key| keys.push(key.clone()));
+    let all_rules = state.approval_rules();
+    let matches = |rule: &Rule, key: &ConfigKey| {
+        rule.matches_config(key, false)
+            && rule.matches_config(key, all_rules.is_exempt(key, state.is_application_data(key)))
+    };
 
     let selecting = rules
         .iter()
         .filter(|rule| rule.approvals > 0 && rule.selects_configs());
-    let unmatched = selecting.filter(|rule| !keys.iter().any(|key| rule.matches_config(key)));
+    let unmatched = selecting.filter(|rule| !keys.iter().any(|key| matches(rule, key)));
     unmatched.cloned().collect()
 }
 

@@ -50,10 +50,9 @@ impl Releases {
         } else if options.is_dry_run {
             // The log entry of a rotation contains no config content, so only an approval rule can reject it. A dry run
             // of one protected config is enough to detect that.
-            let rules = self.state.approval_rules();
             let step_needing_approval = steps
                 .into_iter()
-                .find(|step| rules.required_approvals(step.key()) > 0);
+                .find(|step| self.state.required_approvals(step.key()) > 0);
             self.commit(
                 caller,
                 RejectionContext::default(),

@@ -41,6 +41,13 @@ impl Review {
             ProposalStatus::Rejected => "status: rejected\n",
             ProposalStatus::Withdrawn => "status: withdrawn\n",
         });
+        if let Some(release) = proposal.release {
+            text.push_str(&format!("release: {release}\n"));
+        }
+        if !listed.shown.approver_roles.is_empty() {
+            let roles = escape(&listed.shown.approver_roles.join(", "));
+            text.push_str(&format!("approver roles: {roles}\n"));
+        }
         for warning in listed
             .warnings
             .iter()
@@ -155,11 +162,13 @@ fn render_rules(old: &[Rule], new: &ProposedRules) -> String {
             text.push_str(&format!("{sign}no approval required\n"));
         }
         for rule in rules {
+            let role = rule.role().map(|role| format!(" by the role {}", escape(role)));
             text.push_str(&format!(
-                "{sign}{}/{}: {}\n",
+                "{sign}{}/{}: {}{}\n",
                 pattern(&rule.group_name),
                 pattern(&rule.data_id),
-                format_count(rule.approvals, "approval")
+                format_count(rule.approvals, "approval"),
+                role.unwrap_or_default()
             ));
         }
     }

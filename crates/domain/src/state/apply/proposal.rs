@@ -8,9 +8,12 @@ use raft::Index;
 use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, DirectoryEdit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition};
-use crate::config::{GrayVersions, Rotation, VersionSelector};
-use crate::model::{Md5, NamespaceId};
+use crate::config::batch::{
+    BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions,
+};
+use crate::config::{GrayVersions, Publish, Rotation, VersionSelector};
+use crate::model::{ConfigKey, Md5, NamespaceId};
+use crate::proposal::exemptions::{changes_application_data, is_ordinary_config_in_agent_group};
 use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
     ProposedRules, PublishedVersion, Rules,
@@ -40,18 +43,25 @@ struct RevisedChanges {
 }
 
 impl Rules {
-    /// Whether a command would change an object that is protected by an approval rule.
-    pub fn command_requires_approval(&self, command: &Command) -> bool {
+    /// Whether a command would change an object that is protected by an approval rule. `read_versions` returns the
+    /// stored versions of a config.
+    pub fn command_requires_approval(
+        &self,
+        command: &Command,
+        read_versions: impl Fn(&ConfigKey) -> StoredConfigVersions,
+    ) -> bool {
+        let is_covered = |key: &ConfigKey, publish: Option<&Publish>| {
+            let is_application_data = || changes_application_data(key, publish, || read_versions(key));
+            self.required_approvals(key, is_application_data) > 0
+        };
         match command {
-            Command::ConfigPut(publish) => self.required_approvals(&publish.key) > 0,
-            Command::ConfigRemove(removal) => self.required_approvals(&removal.key) > 0,
+            Command::ConfigPut(publish) => is_covered(&publish.key, Some(publish)),
+            Command::ConfigRemove(removal) => is_covered(&removal.key, None),
             Command::ConfigRemoveBatch { configs, .. } => {
-                configs.iter().any(|(key, _)| self.required_approvals(key) > 0)
+                configs.iter().any(|(key, _)| is_covered(key, None))
             }
-            Command::ConfigBatch(steps) => steps.iter().any(|step| self.required_approvals(step.key()) > 0),
-            Command::Resource(resource_write) => {
-                self.required_approvals_for_resource(&resource_write.key) > 0
-            }
+            Command::ConfigBatch(steps) => steps.iter().any(|step| is_covered(step.key(), step.as_publish())),
+            Command::Resource(resource_write) => !self.covering_resource(&resource_write.key).is_empty(),
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(proposed_rules) => !self.is_at_least_as_strict(
@@ -74,7 +84,8 @@ impl State {
         command: &mut Command,
         author: Option<&Author>,
     ) -> ApprovalRequirement {
-        if !self.rules.command_requires_approval(command) {
+        let read_versions = |key: &ConfigKey| self.current_config_versions(pending, key);
+        if !self.rules.command_requires_approval(command, read_versions) {
             return ApprovalRequirement::NotRequired;
         }
         let Some(author) = author else {
@@ -193,22 +204,41 @@ impl State {
                 ),
             };
         };
-        if let Err(rejection) = self.proposals.check_open_proposal_limit(actor.name, account) {
-            return Ok(Outcome::ProposalRefused(rejection));
-        }
         let mut proposal = Proposal::open(index.0, reason, configs, actor);
-        if let Some(proposed_rules) = &rules {
-            let current_rules = self
-                .rules
-                .for_namespace(&NamespaceId::new(&proposed_rules.namespace_id));
-            proposal.old_rules = current_rules.to_vec();
+        if let Some(mut proposed_rules) = rules {
+            let namespace = NamespaceId::new(&proposed_rules.namespace_id);
+            proposal.old_rules = self.rules.for_namespace(&namespace).to_vec();
+            proposed_rules.rules = self.rules.with_stored_roles(&namespace, &proposed_rules.rules);
+            proposal.rules = Some(proposed_rules);
         }
-        proposal.rules = rules;
         proposal.author_warnings = warnings;
         proposal.rotation = rotation;
         proposal.revise(index.0, time, actor);
+        self.open_proposal(pending, &proposal, contents, actor)
+    }
+
+    /// Stores a new proposal, unless its author has an open one with the same changes.
+    fn open_proposal(
+        &mut self,
+        pending: &mut PendingChanges,
+        proposal: &Proposal,
+        contents: Bytes,
+        actor: Actor<'_>,
+    ) -> Result<Outcome, ApplyError> {
+        if Feature::RepeatedProposals.is_enabled_at_level(self.level)
+            && let Some(id) = self.reader.find_repeated_proposal(proposal, &contents, actor)?
+        {
+            return Ok(Outcome::ProposalFound(id));
+        }
+        if let Err(rejection) = self
+            .proposals
+            .check_open_proposal_limit(actor.name, actor.account)
+        {
+            return Ok(Outcome::ProposalRefused(rejection));
+        }
+
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(contents))?;
-        self.write_proposal(pending, &proposal)?;
+        self.write_proposal(pending, proposal)?;
         Ok(Outcome::ProposalDone(proposal.id))
     }
 
@@ -285,12 +315,13 @@ impl State {
                 proposal.revise(index.0, time, actor);
             }),
             Edit::Approve { revision, .. } => {
-                let may_write = self.with_approval_context(pending, actor.now_ms, |context| {
-                    proposal.has_publish_permission(actor.name, context)
+                let permission = self.with_approval_context(pending, actor.now_ms, |context| {
+                    let required = proposal.required_approvals(&self.rules, context);
+                    proposal.check_approver(actor.name, &required, context)
                 });
                 proposal
                     .ensure_open_at_revision(Some(revision))
-                    .and_then(|()| proposal.approve(actor, may_write))
+                    .and_then(|()| proposal.approve(actor, permission))
             }
             edit => apply_proposal_edit(&mut proposal, edit, actor, index),
         };
@@ -475,6 +506,9 @@ impl State {
         ) {
             return Ok(Some(outcome));
         }
+        if Feature::RepeatedProposals.is_enabled_at_level(self.level) && proposal.rules.is_none() {
+            proposal.release = Some(pending.release);
+        }
         proposal.finish(ProposalStatus::Published, actor);
         Ok(None)
     }
@@ -533,6 +567,18 @@ impl State {
                 )
                 || (Feature::NewerSecrets.is_enabled_at_level(self.level)
                     && proposal.refers_to_newer_secret(step, &self.secrets))
+            {
+                let reason = BatchStepError::PreconditionFailed;
+                return Ok(Outcome::BatchRefused { position, reason });
+            }
+            // The proposal of an agent is exempt from wildcard rules, so it must not replace a config that they cover.
+            if Feature::ApplicationData.is_enabled_at_level(self.level)
+                && proposed.subject.is_some()
+                && is_ordinary_config_in_agent_group(
+                    step.key(),
+                    &self.current_config_versions(pending, step.key()),
+                )
+                && self.rules.required_approvals(step.key(), || false) > 0
             {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });
@@ -597,8 +643,8 @@ impl State {
         proposed_rules: &ProposedRules,
     ) -> Result<Outcome, ApplyError> {
         let namespace = NamespaceId::new(&proposed_rules.namespace_id);
-        let stored = proposed_rules
-            .rules
+        let completed = self.rules.with_stored_roles(&namespace, &proposed_rules.rules);
+        let stored = completed
             .iter()
             .map(|rule| rule.to_stored_form(Feature::AiProposals.is_enabled_at_level(self.level)));
         let stored: Vec<_> = stored.collect();

@@ -111,6 +111,7 @@ impl Command {
             Command::Access(edit) if matches!(**edit, DirectoryEdit::LoginDisabled(_)) => {
                 Some(Feature::DisabledLogins)
             }
+            Command::Proposal(proposal) if proposal.edit.has_approver_role() => Some(Feature::ApproverRoles),
             Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
             Command::Resource(put) if put.records_rollback() => Some(Feature::AiRollbacks),
             Command::Proposal(proposal)

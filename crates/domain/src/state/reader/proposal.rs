@@ -87,17 +87,25 @@ impl Reader {
             // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
             let mut approvals = Approvals::for_finished_proposal(&proposal);
             let mut lapsed_approvals = Vec::new();
+            let mut approver_roles = Vec::new();
             let mut is_outdated = false;
             if proposal.phase == ProposalStatus::Open {
                 let context = self.approval_context(&directory, now_ms);
                 approvals = proposal.current_approvals(&rules, context);
-                lapsed_approvals.extend(proposal.lapsed_approvals(context).cloned());
+                lapsed_approvals = proposal.lapsed_approvals(&rules, context);
+                approver_roles.extend(
+                    proposal
+                        .required_approvals(&rules, context)
+                        .roles()
+                        .map(str::to_owned),
+                );
                 is_outdated = self.is_outdated(&proposal, &scheduled, now_ms)?;
             }
             Ok(ProposalView {
                 needed: approvals.needed,
                 given: approvals.given,
                 lapsed_approvals,
+                approver_roles,
                 is_approved: approvals.meets_required_count(),
                 is_outdated,
                 proposal,
@@ -511,10 +519,11 @@ impl Reader {
         if view.is_outdated {
             warnings.push(Warning::Outdated);
         }
-        if self.has_too_few_approvers(view, now_ms)? {
+        if self.has_too_few_approvers(proposal, now_ms)? {
             warnings.push(match proposal.rules {
                 Some(_) => Warning::NoAdministrator,
-                None => Warning::TooFewApprovers,
+                None if view.approver_roles.is_empty() => Warning::TooFewApprovers,
+                None => Warning::TooFewWithRole,
             });
         }
         if proposal.schedule.is_some() {
@@ -663,29 +672,6 @@ impl Reader {
             ));
         }
         Ok(warnings)
-    }
-
-    /// Whether an open proposal has too few eligible approvers to ever be approved.
-    fn has_too_few_approvers(&self, view: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
-        let proposal = &view.proposal;
-        let directory = self.access_directory();
-        let context = self.approval_context(&directory, now_ms);
-        let mut missing_approvers = view.needed;
-        for (name, user) in directory.users() {
-            if missing_approvers == 0 {
-                break;
-            }
-            if user.created > proposal.id
-                || proposal.editors.contains(name)
-                || !proposal.has_publish_permission(name, context)
-            {
-                continue;
-            }
-            missing_approvers -= u32::from(
-                self.credential_change_index(name)? <= proposal.id || proposal.approvals.contains(name),
-            );
-        }
-        self.check_not_reloading(missing_approvers > 0)
     }
 
     /// The log index at which a user got the current password or external account; 0 if it is still the first one.
