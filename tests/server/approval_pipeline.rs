@@ -95,6 +95,23 @@ impl Site {
             .take()
     }
 
+    /// Returns a client that listens to `stuck/a`, and never reads it.
+    async fn listen_without_reading(&self) -> impl Sized + use<> {
+        let mut sdk = self.server.client().await.with_token(&self.app);
+        let listen = ConfigBatchListenRequest {
+            listen: true,
+            config_listen_contexts: vec![ListenContext {
+                data_id: "a".into(),
+                group: "stuck".into(),
+                tenant: "".into(),
+                md5: "".into(),
+            }],
+            ..ConfigBatchListenRequest::default()
+        };
+        sdk.send_request(&listen).await;
+        sdk
+    }
+
     fn try_run(&self, token: &str, arguments: &str) -> Output {
         let mut command = client_command(self.dir.path(), self.server.address(), token, arguments);
         run_and_capture_output(&mut command)
@@ -443,18 +460,7 @@ async fn proposal_is_opened_again_for_a_new_approver() {
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_prints_its_release_and_reports_listeners_that_stay_behind() {
     let site = Site::start().await;
-    let mut sdk = site.server.client().await.with_token(&site.app);
-    let listen = ConfigBatchListenRequest {
-        listen: true,
-        config_listen_contexts: vec![ListenContext {
-            data_id: "a".into(),
-            group: "stuck".into(),
-            tenant: "".into(),
-            md5: "".into(),
-        }],
-        ..ConfigBatchListenRequest::default()
-    };
-    sdk.send_request(&listen).await;
+    let _listener = site.listen_without_reading().await;
 
     let id = &site.propose(&site.ann, &["g"], "1", "more threads").await["id"];
     let output = site.run(&site.ann, &format!("config publish {id} --wait"));
@@ -486,6 +492,38 @@ async fn publish_prints_its_release_and_reports_listeners_that_stay_behind() {
     );
     assert_contains(
         &documents[1].to_string(),
+        "stuck/a: listeners with the new version: 0 of 1",
+    );
+    site.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn push_and_promote_wait_for_the_listeners_of_changed_configs() {
+    let site = Site::start().await;
+    let group_dir = site.dir.path().join("configs/stuck");
+    std::fs::create_dir_all(&group_dir).expect("a directory");
+    std::fs::write(group_dir.join("a"), "1").expect("a file");
+    let pushed = site.run(&site.admin, "config push configs -n dev --yes --wait");
+    assert_contains(&pushed, "no listeners: 1 changed config");
+    assert_contains(&pushed, "config undo --release ");
+
+    let _listener = site.listen_without_reading().await;
+    let promoted = site.try_run(&site.admin, "config promote dev public --yes --wait 1");
+    assert_eq!(promoted.status.code(), Some(1), "{promoted:?}");
+    assert_contains(
+        &combined_output(&promoted),
+        "stuck/a: listeners with the new version: 0 of 1",
+    );
+    assert_eq!(site.run(&site.admin, "config get a -g stuck").trim(), "1");
+
+    std::fs::write(group_dir.join("a"), "2").expect("a file");
+    let pushed = site.try_run(
+        &site.admin,
+        "config push configs -n public --force --yes --wait 1",
+    );
+    assert_eq!(pushed.status.code(), Some(1), "{pushed:?}");
+    assert_contains(
+        &combined_output(&pushed),
         "stuck/a: listeners with the new version: 0 of 1",
     );
     site.server.close().await;

@@ -28,6 +28,8 @@ pub(crate) struct Context {
     pub(crate) offers_undo: bool,
     /// Whether namespace IDs are used without checking that they exist.
     pub(crate) forces_namespace: bool,
+    /// From `--wait`: how long a release of several configs waits for their listeners, in seconds.
+    pub(crate) wait_seconds: Option<u64>,
 }
 
 impl Context {
@@ -97,6 +99,7 @@ impl Context {
             json: server.json,
             offers_undo: true,
             forces_namespace: server.force_namespace,
+            wait_seconds: None,
             is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
         })
     }

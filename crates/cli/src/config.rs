@@ -103,8 +103,16 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             revision,
             wait,
             server,
-        } => proposals::publish(open(server).await?, *number, *revision, *wait).await,
-        ConfigCommand::Promote(command) => promote(open(&command.server).await?, command).await,
+        } => {
+            let mut context = open(server).await?;
+            context.wait_seconds = *wait;
+            proposals::publish(context, *number, *revision).await
+        }
+        ConfigCommand::Promote(command) => {
+            let mut context = open(&command.server).await?;
+            context.wait_seconds = command.wait;
+            promote(context, command).await
+        }
         ConfigCommand::Undo(command) => undo::undo(open(&command.server).await?, command).await,
         ConfigCommand::Edit {
             name,
@@ -195,12 +203,15 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             dir,
             group,
             message,
+            wait,
             approval,
             options,
         } => {
             let route = approval.release_mode(options.dry_run);
+            let mut context = open(&options.server).await?;
+            context.wait_seconds = *wait;
             directory::push(
-                open(&options.server).await?,
+                context,
                 dir,
                 group.as_deref(),
                 &or_empty(message),

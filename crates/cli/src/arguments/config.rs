@@ -298,6 +298,10 @@ pub(crate) enum ConfigCommand {
         /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
+        /// Wait until all listeners of the changed configs have the new versions. Exit with code 1 if any listener does
+        /// not have them within this timeout (30 seconds if no value is specified).
+        #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
+        wait: Option<u64>,
         #[command(flatten)]
         approval: ApprovalFlags,
         #[command(flatten)]
@@ -432,6 +436,10 @@ pub(crate) struct PromoteCommand {
     /// Reason for the change, recorded in the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
+    /// Wait until all listeners of the changed configs have the new versions. Exit with code 1 if any listener does not
+    /// have them within this timeout (30 seconds if no value is specified).
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
+    pub(crate) wait: Option<u64>,
     #[command(flatten)]
     pub(crate) route: ReleaseModeFlags,
     /// Do not ask for confirmation.

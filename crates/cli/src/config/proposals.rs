@@ -220,12 +220,7 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
 
 /// Publishes the given revision of a proposal. Without a revision, publishes the current one only if a user
 /// has reviewed it.
-pub(super) async fn publish(
-    mut context: Context,
-    id: u64,
-    revision: Option<u64>,
-    wait_seconds: Option<u64>,
-) -> CommandResult {
+pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
     let revision = match revision {
         Some(revision) => {
             confirm_if_protected(&mut context, "publish", id, revision).await?;
@@ -242,7 +237,7 @@ pub(super) async fn publish(
         None => revision_for_unattended_use(&fetch_proposal(&mut context, id).await?.0)?,
     };
     let mut wait = None;
-    if let Some(seconds) = wait_seconds {
+    if let Some(seconds) = context.wait_seconds {
         let (listed, _) = fetch_proposal(&mut context, id).await?;
         let changes = AwaitedChange::of_proposal(&listed.shown.proposal.configs);
         wait = Some(ReleaseWait::prepare(&mut context, &changes, seconds).await?);

@@ -2,12 +2,13 @@
 
 use super::document::PlanDocument;
 use super::{PlanOptions, PublishPlan, namespace_exists};
+use crate::config::release_wait::{AwaitedChange, ReleaseWait};
 use crate::config::syntax::warn_about_syntax_error;
 use crate::output::format_count;
 use crate::release_report::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{ReleaseOptions, ReleaseResult};
-use domain::model::validate;
+use domain::model::{ConfigKey, Md5, NamespaceId, validate};
 
 /// A plan as the user sees it.
 struct PlanReport {
@@ -53,7 +54,9 @@ pub(super) async fn execute_plan(
     }
     let mut report = plan.report(namespace, notes, is_new_namespace);
     if !has_writes {
-        return Ok(report.output_without_release(&context, is_dry_run));
+        let wait = plan.prepare_wait(&mut context, namespace).await?;
+        let output = report.output_without_release(&context, is_dry_run);
+        return Ok(finish_wait(wait, &mut context, output).await);
     }
 
     if is_new_namespace {
@@ -94,8 +97,17 @@ pub(super) async fn execute_plan(
     if is_new_namespace {
         context.client.create_namespace(namespace, namespace, "").await?;
     }
+    let wait = plan.prepare_wait(&mut context, namespace).await?;
     let released = plan.apply(&mut context, namespace, options).await?;
-    Ok(report.output(&context, &released, release_options))
+    let output = report.output(&context, &released, release_options);
+    Ok(finish_wait(wait, &mut context, output).await)
+}
+
+async fn finish_wait(wait: Option<ReleaseWait>, context: &mut Context, output: Output) -> Output {
+    match wait {
+        Some(wait) => wait.finish(context, output).await,
+        None => output,
+    }
 }
 
 impl PublishPlan {
@@ -143,6 +155,37 @@ impl PublishPlan {
                 .output_without_release(context, true)
                 .with_failure(&rejection),
         })
+    }
+
+    /// Records the listeners of the changed configs if the command has `--wait`.
+    async fn prepare_wait(
+        &self,
+        context: &mut Context,
+        namespace: &str,
+    ) -> Result<Option<ReleaseWait>, Failure> {
+        let Some(seconds) = context.wait_seconds else {
+            return Ok(None);
+        };
+        let namespace = NamespaceId::new(namespace);
+        let awaited = |group: &str, data_id: &str, md5: Option<Md5>| AwaitedChange {
+            key: ConfigKey::new(&namespace, group, data_id),
+            gray_name: String::new(),
+            md5,
+        };
+
+        let mut changes = Vec::new();
+        for config in self
+            .new
+            .iter()
+            .chain(self.changed.iter().map(|change| &change.desired))
+        {
+            let md5 = Md5::of(config.content.as_bytes());
+            changes.push(awaited(&config.group, &config.data_id, Some(md5)));
+        }
+        for config in &self.deleted {
+            changes.push(awaited(&config.group, &config.data_id, None));
+        }
+        ReleaseWait::prepare(context, &changes, seconds).await.map(Some)
     }
 
     fn warn_about_syntax_errors(&self) {
