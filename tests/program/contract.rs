@@ -24,7 +24,7 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     // A pulled directory is pushed to its own namespace, where nothing differs.
     (
         "config push pulled --yes --json",
-        "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .counts:object .done:bool .message:string .namespace:string",
+        "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .done:bool .message:string .namespace:string",
     ),
     // The name of a namespace is accepted.
     ("config put a.yaml one -n Production --dry-run", "0 text"),

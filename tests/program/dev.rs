@@ -176,7 +176,10 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 fn config_that_refers_to_a_secret_is_not_loaded() {
     let project = ProjectDir::new();
     project.write("configs/DEFAULT_GROUP/db.yaml", "password: ${rnacos.secret.db}");
-    let mut server = spawn_dev_server(&mut project.rnacos_command("dev --load configs --free-ports --json"));
+    let zip = support::http::build_zip(&[("g/old.yaml", b"password: ${rnacos.secret.db}")]);
+    fs::write(project.0.path().join("nacos.zip"), zip).expect("a file");
+    let command = "dev --load configs --load old=nacos.zip --free-ports --json";
+    let mut server = spawn_dev_server(&mut project.rnacos_command(command));
     let address = read_server_address(&mut server);
     let listed = project.run_ok(&format!("config ls --url http://{address}"));
     assert!(
@@ -187,6 +190,10 @@ fn config_that_refers_to_a_secret_is_not_loaded() {
     drop(server.stdin.take());
     let warning = String::from_utf8(project.wait_for_exit(server).stderr).expect("text");
     assert!(warning.contains("`rnacos secret set db -n public`"), "{warning}");
+    assert!(
+        warning.contains("old.yaml: references to secrets stay literal"),
+        "{warning}"
+    );
 }
 
 #[test]

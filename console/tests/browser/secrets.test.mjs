@@ -54,6 +54,17 @@ async function setSecret(name, value, namespaceId = 'public', query = '') {
   assert.equal(response.status, 200, await response.text());
 }
 
+/** Imports a config from another registry, which is the only way to store a reference to a missing secret. */
+async function importConfig(name, content) {
+  await secretNames();
+  const response = await fetch(`${at.server.address}/v3/console/rnacos/import`, {
+    method: 'POST',
+    headers: { accessToken: at.server.token, 'Content-Type': 'application/json' },
+    body: JSON.stringify([{ item: 'config', namespace: 'public', group: 'DEFAULT_GROUP', name, content }]),
+  });
+  assert.equal(response.status, 200, await response.text());
+}
+
 /** Creates a secret, and the config `NAME.yaml` that uses it. */
 async function addUsedSecret(name, namespaceId = 'public') {
   await setSecret(name, 'hush-old', namespaceId);
@@ -121,7 +132,7 @@ async function enterValue(page, name, value) {
 }
 
 test('a secret is created, and its reference is copied', async () => {
-  await at.server.publish('early.yaml', `password: ${reference('mail')}`, { type: 'yaml' });
+  await importConfig('early.yaml', `password: ${reference('mail')}`);
   const { page, wrong } = await visit(at, 'configs', { permissions: ['clipboard-read', 'clipboard-write'] });
   page.on('request', request => assert.doesNotMatch(request.url(), /hush/));
   await page.getByRole('link', { name: 'Secrets' }).click();

@@ -28,6 +28,9 @@ use crate::model::{Attributes, ConfigType, NamespaceId};
 /// The end of the [`ArchiveError::Manifest`] for an export that has matched no configs.
 pub const EMPTY_MANIFEST: &str = "it lists no configs";
 
+/// The file in which `rnacos config pull` records what it has pulled. Users may zip it with the directory.
+pub const STATE_FILE_NAME: &str = ".rnacos-state.json";
+
 /// Maximum size of the manifest, which is read into memory entirely.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 

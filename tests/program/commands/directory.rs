@@ -221,3 +221,23 @@ fn symlinks_are_preserved() {
     );
     node.stop();
 }
+
+#[test]
+fn zip_of_a_pulled_directory_is_imported_without_the_state_file() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    create_namespace_with_config(dir, "prod");
+    run(dir, &["config", "pull", "tree", "-n", "prod"]);
+    let paths = ["tree/.rnacos-state.json", "tree/DEFAULT_GROUP/app.yaml"];
+    let contents = paths.map(|path| read_file(dir, path));
+    let files = [0, 1].map(|index| (paths[index], contents[index].as_bytes()));
+    write_file(dir, "tree.zip", support::http::build_zip(&files));
+
+    run(dir, &["import", "zip", "tree.zip"]);
+    let listed = run(dir, &["config", "ls"]);
+    assert!(
+        listed.contains("app.yaml") && !listed.contains("state"),
+        "{listed}"
+    );
+    node.stop();
+}

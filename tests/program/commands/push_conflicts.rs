@@ -257,7 +257,7 @@ fn push_respects_gray_releases() {
 
     let gray = json!({"dataId": "a", "content": "a3", "grayName": "beta", "grayType": "beta", "grayRuleExp": "10.0.0.1"});
     assert_eq!(server.send_push(&gray), 200);
-    server.run_ok("config gray promote a -n prod --yes");
+    server.run_ok("config gray promote a -n prod");
     server.commit("a", "a4");
     server.run_ok(PUSH);
 }

@@ -170,7 +170,7 @@ fn live_migration_skips_config_and_adds_no_reference() {
     let (site, remote) = (Site::start(""), Site::start_empty(TempDir::new().unwrap(), ""));
     let app = site.create_application_user();
     remote.admin("namespace add prod", "");
-    remote.admin("config put theirs - -n prod", STORED);
+    remote.import_literal_reference("theirs", "prod");
     site.admin("config put ours - -n prod", "1");
     site.admin(&format!("follow nacos {} -n prod", remote.url()), "");
     let route = |data_id| SDK_ROUTE.replace("app.yaml", data_id);

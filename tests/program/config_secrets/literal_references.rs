@@ -11,12 +11,6 @@ fn route() -> String {
     SDK_ROUTE.replace("prod", "test")
 }
 
-fn write_zip(site: &Site) -> Vec<u8> {
-    let zip = build_zip(&[("DEFAULT_GROUP/app.yaml", STORED.as_bytes())]);
-    write_file(site.dir.path(), "nacos.zip", &zip);
-    zip
-}
-
 #[test]
 fn no_write_publishes_a_reference_without_its_secret() {
     let site = Site::start("");
@@ -61,7 +55,10 @@ fn no_write_publishes_a_reference_without_its_secret() {
         "POST",
         "/nacos/v3/console/cs/config/import?namespaceId=test",
     );
-    let response = import.bearer(&site.admin).file(&write_zip(&site)).send_blocking();
+    let response = import
+        .bearer(&site.admin)
+        .file(&build_zip(&[("DEFAULT_GROUP/app.yaml", STORED.as_bytes())]))
+        .send_blocking();
     assert!(response.body.contains(MISSING), "{response:?}");
     assert_eq!(site.read_route("", &route()), Err(404));
 }
@@ -70,9 +67,8 @@ fn no_write_publishes_a_reference_without_its_secret() {
 fn imported_text_stays_literal_until_its_secret_exists() {
     let site = Site::start("");
     let app = site.create_application_user();
-    write_zip(&site);
     assert!(
-        site.admin("import zip nacos.zip -n test", "")
+        site.import_literal_reference("app.yaml", "test")
             .contains("stay literal text")
     );
     assert_eq!(site.read_route("", &route()).unwrap(), STORED);

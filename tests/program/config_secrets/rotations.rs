@@ -11,6 +11,7 @@ const LATER: &str = "--at 2099-01-01T00:00:00Z";
 #[test]
 fn proposal_is_outdated_by_the_first_secret_of_its_namespace() {
     let site = Site::start("");
+    site.import_literal_reference("first.yaml", "public");
     let id = &site.json("config put first.yaml --propose -m why", STORED)["proposal"];
     site.admin("secret set db", "hunter22");
     assert_eq!(
@@ -23,7 +24,13 @@ fn proposal_is_outdated_by_the_first_secret_of_its_namespace() {
         "",
         "",
     );
-    site.assert_rejected(&site.admin, "config get first.yaml", "", "not found");
+    assert_eq!(
+        site.json("config history first.yaml", "")
+            .as_array()
+            .unwrap()
+            .len(),
+        1
+    );
 }
 
 const UNDECRYPTABLE: &str = "no responding node can decrypt";

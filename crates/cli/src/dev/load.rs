@@ -2,6 +2,7 @@
 
 use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
 use crate::arguments::server::ConnectionArgs;
+use crate::output::warn;
 use crate::{Context, Exit, Failure, config, import};
 use engine::settings::{DataLocation, InitialData, Settings};
 use migration::source::PathKind;
@@ -50,10 +51,12 @@ pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), 
         },
     };
     let report = import::run(command, settings).await?;
-    match report.exit {
-        Exit::Success => Ok(()),
-        _ => Err(Failure::Failed(
-            String::from_utf8_lossy(&report.text).into_owned(),
-        )),
+    let text = String::from_utf8_lossy(&report.text);
+    if report.exit != Exit::Success {
+        return Err(Failure::Failed(text.into_owned()));
     }
+    // The line of a config has a remark if it is loaded with a problem, such as a reference that stays literal text.
+    let configs = text.lines().filter_map(|line| line.strip_prefix("+ config "));
+    configs.filter(|line| line.contains(": ")).for_each(warn);
+    Ok(())
 }

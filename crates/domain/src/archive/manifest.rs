@@ -204,7 +204,7 @@ impl Manifest {
         let (group, data_id) = path.split_once('/')?;
         if data_id.contains('/')
             || ManifestFormat::from_file_name(data_id).is_some()
-            || paths::is_os_metadata(path)
+            || paths::is_tool_metadata(path)
         {
             return None;
         }

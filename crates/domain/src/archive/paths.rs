@@ -51,10 +51,15 @@ pub(crate) fn normalize_path(path: &str) -> String {
     path.strip_prefix("./").unwrap_or(&path).to_owned()
 }
 
-/// Whether Windows or macOS added this file to the directory or archive.
-pub(super) fn is_os_metadata(path: &str) -> bool {
+/// Whether Windows, macOS or `rnacos config pull` added this file to the directory or archive.
+pub(super) fn is_tool_metadata(path: &str) -> bool {
     let mut parts = path.split('/');
-    parts.any(|part| matches!(part, "__MACOSX" | ".DS_Store" | "Thumbs.db"))
+    parts.any(|part| {
+        matches!(
+            part,
+            "__MACOSX" | ".DS_Store" | "Thumbs.db" | super::STATE_FILE_NAME
+        )
+    })
 }
 
 /// The directory that contains the groups, with a trailing `/`; empty if the groups are at the top level.
@@ -62,7 +67,7 @@ pub(super) fn is_os_metadata(path: &str) -> bool {
 /// This is the directory of the manifest. Without a manifest, it is the common parent directory, if all files are
 /// nested too deeply to be configs.
 pub(super) fn find_root_directory<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> String {
-    let paths = paths.filter(|path| !is_os_metadata(path) && !path.ends_with(super::SKIPPED_CONFIGS_ENTRY));
+    let paths = paths.filter(|path| !is_tool_metadata(path) && !path.ends_with(super::SKIPPED_CONFIGS_ENTRY));
     let folder = |path: &str| path.rfind('/').map_or(0, |end| end + 1);
     let is_list = |path: &&str| super::ManifestFormat::from_file_name(&path[folder(path)..]).is_some();
     let lists = paths.clone().filter(is_list);

@@ -13,11 +13,10 @@ use crate::Failure;
 use crate::config::directory_scan::write_file;
 use crate::output::warn;
 use client::Attributes;
+use domain::archive::STATE_FILE_NAME;
 use domain::config::push::SeenVersion;
 use domain::model::text::decode_text;
 use domain::model::{Md5, NamespaceId, SecretPins, validate};
-
-const STATE_FILE_NAME: &str = ".rnacos-state.json";
 
 /// What a directory has pulled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
