@@ -347,7 +347,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Applications are denied access"
+          summary: "Applications are denied access, or an approval rule rejects their writes"
           description: "Run rnacos clients --refused"
           runbook: docs/operations/runbooks/alerts.md#applicationsrefused
       - alert: RnacosFilesRunOut
@@ -359,6 +359,15 @@ groups:
           summary: "File descriptors are running out"
           description: "Raise the open file limit"
           runbook: docs/operations/runbooks/alerts.md#filesrunout
+      - alert: RnacosGrayReleaseOld
+        expr: "rnacos_config_oldest_gray_release_age_seconds > 7 * 86400"
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A gray release has run for over a week"
+          description: "Promote or stop it"
+          runbook: docs/operations/runbooks/alerts.md#grayreleaseold
       - alert: RnacosRegistryNotReady
         expr: "rnacos_naming_ready == 0"
         for: 2m
