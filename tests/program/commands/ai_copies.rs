@@ -232,6 +232,40 @@ fn bulk_copies_leave_entries_of_another_namespace_out() {
 }
 
 #[test]
+fn entries_without_tags_or_a_uuid_are_not_promoted_as_text() {
+    let site = Site::start();
+    let versions = json!([{"version": "1"}]);
+    let address = json!({"address": "test.example", "port": 80});
+    for (name, content) in [
+        (
+            "agent/travel",
+            json!({"name": "travel", "versionDetails": versions}),
+        ),
+        (
+            "agent-version/travel-1",
+            json!({"name": "travel", "version": "1", "url": "http://test.example"}),
+        ),
+        (
+            "mcp-server-versions/m-mcp-versions.json",
+            json!({"name": "maps", "versionDetails": versions}),
+        ),
+        (
+            "mcp-server/m-1-mcp-server.json",
+            json!({"name": "maps", "version": "1", "directEndpoint": address}),
+        ),
+        ("agent/own.json", json!({"name": "own"})),
+    ] {
+        write_file(site.dir(), "content", content.to_string());
+        site.run(&format!("config put {name} content -n test"));
+    }
+    site.promote("");
+    let promoted = site.configs("prod");
+    assert_eq!(promoted.len(), 1, "{promoted:?}");
+    assert_eq!(promoted[0]["dataId"], "own.json");
+    site.node.stop();
+}
+
+#[test]
 fn named_promotion_and_undo_keep_what_runs_in_the_target() {
     let site = Site::start();
     site.put_travel("prod", "1.0.0", "prod.example");
@@ -315,7 +349,8 @@ fn restore_and_import_keep_later_releases_and_rollbacks() {
 #[test]
 fn migration_skips_a_name_that_has_another_id() {
     let [old, new] = [Site::start(), Site::start()];
-    let server = json!({"id": OTHER_ID, "name": "weather", "version": "2.0.0"}).to_string();
+    let server =
+        json!({"id": OTHER_ID, "name": "weather", "protocol": "stdio", "version": "2.0.0"}).to_string();
     let params = [("namespaceId", "prod"), ("serverSpecification", &server)];
     old.data("POST", "/admin/ai/mcp", &params);
     old.put_maps("prod", "1.0.0", "prod.example");
@@ -371,10 +406,10 @@ fn old_namesakes_are_reported_and_the_one_with_providers_is_served() {
 
     assert_eq!(site.server("weather")["version"], "1.0.0");
     assert_eq!(site.run("mcp ls -n prod").matches("weather").count(), 1);
-    assert_contains(
-        &site.run("cluster status"),
-        &format!("rnacos config rm {id}-mcp-versions.json"),
-    );
+    let command = format!("rnacos config rm {id}-mcp-versions.json");
+    wait_until_blocking("a notice names the copy", || {
+        site.run("cluster status").contains(&command)
+    });
 
     site.run("service deregister weather::1.0.0 127.0.0.1:9 -g mcp-endpoints -n prod");
     site.register("prod", "mcp-endpoints", "weather::1.1.0");

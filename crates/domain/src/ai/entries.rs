@@ -132,8 +132,11 @@ impl EntryPart {
             return Some(EntryPart { entry, name, version });
         }
 
-        let (id, version) = mcp::parse_version_config_key(group, data_id)?;
+        // The ID of a server whose configs were written by hand need not be a UUID.
         let server = parse_specification(group, content).unwrap_or_default();
+        let by_content = mcp::specification_version(&server)
+            .and_then(|version| Some((data_id.strip_suffix(&mcp::version_data_id("", version))?, version)));
+        let (id, version) = by_content.or_else(|| mcp::parse_version_config_key(group, data_id))?;
         Some(EntryPart {
             entry: EntryId {
                 kind: EntryKind::McpServer,

@@ -18,6 +18,7 @@ use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
+use domain::ai::entries::restore_agent_tag;
 use domain::ai::mcp;
 use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
@@ -390,9 +391,10 @@ impl Configs {
 
     async fn import_one_config(
         &self,
-        ((about, mut content), original): IncomingConfig,
+        ((mut about, mut content), original): IncomingConfig,
         target: &ImportTarget,
     ) -> ItemOutcome {
+        restore_agent_tag(&mut about, &content);
         let old = self.state.get(&target_key(&about, target));
         if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;

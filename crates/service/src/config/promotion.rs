@@ -21,6 +21,7 @@ use crate::access::CallerPermissions;
 use crate::base::documents::SettingsDocumentStore;
 use crate::base::error_mapping::table_read_error;
 use domain::access::{Kind, Resource, VisibilityFilter};
+use domain::ai::entries::EntryPart;
 use domain::api::promotion::{
     PromotionAction, PromotionChange, PromotionItem, PromotionPlan, PromotionReason, PromotionRequest,
     PromotionSource, ReplacedVersion,
@@ -186,7 +187,7 @@ impl Planner<'_> {
         item.source.id = source.id.0.to_string();
         item.source.app_name = source.attributes.app_name.to_string();
 
-        match ApplicationData::of(source.key.group(), source.key.data_id(), &source.attributes) {
+        match application_data(&source) {
             Some(ApplicationData::AiEntry) => {
                 return Ok(with_reason(item, PromotionAction::Skip, PromotionReason::AiEntry));
             }
@@ -358,6 +359,18 @@ fn unchanged_item(selected: &Selected) -> PromotionItem {
         before: None,
         change: None,
     }
+}
+
+/// Like [`ApplicationData::of`]. It also recognizes the agents that have lost their tags in an export of Nacos.
+fn application_data(config: &Entry) -> Option<ApplicationData> {
+    let group = config.key.group();
+    let data_id = config.key.data_id();
+    let is_part = EntryPart::is_possible_in(group)
+        && EntryPart::of(group, data_id, &String::from_utf8_lossy(&config.content)).is_some();
+    if is_part {
+        return Some(ApplicationData::AiEntry);
+    }
+    ApplicationData::of(group, data_id, &config.attributes)
 }
 
 fn with_reason(item: PromotionItem, action: PromotionAction, reason: PromotionReason) -> PromotionItem {
