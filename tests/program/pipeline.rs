@@ -26,11 +26,12 @@ const STEPS_PER_SEED: usize = 50;
 const DEFAULT_SEEDS: Range<u64> = 0..3;
 
 const CONFIGS: [&str; 3] = ["shop/a.properties", "shop/b.properties", "dubbo/dubbo.properties"];
+/// A config of the AI registry, followed by those of Dubbo.
 const APPLICATION_CONFIGS: [&str; 4] = [
+    "mcp-tools/7-1.0.0-mcp-tools.json",
     "mapping/com.example.Api",
     "dubbo/com.example.Api:::provider:shop",
     "0123456789abcdef0123456789abcdef/shop",
-    "mcp-tools/7-1.0.0-mcp-tools.json",
 ];
 
 /// What the applications of one namespace read, by GROUP/DATA_ID.
@@ -266,8 +267,9 @@ impl<'a> Pipeline<'a> {
     }
 
     fn write_as_application(&mut self) {
-        let name = *APPLICATION_CONFIGS.choose(&mut self.random).expect("a config");
         let environment = *Environment::ALL.choose(&mut self.random).expect("an environment");
+        let names = application_configs(environment);
+        let name = *names.choose(&mut self.random).expect("a config");
         self.counter += 1;
         let content = format!("application-{}", self.counter);
         self.site.publish_as_application(environment, name, &content);
@@ -297,9 +299,18 @@ impl<'a> Pipeline<'a> {
                 .get(&environment)
                 .cloned()
                 .unwrap_or_default();
-            let served = self.site.read_all(environment, &APPLICATION_CONFIGS);
+            let served = self.site.read_all(environment, application_configs(environment));
             self.site
                 .check("only applications change their own configs", &served, &written);
         }
+    }
+}
+
+/// Only `test` has a config of the AI registry. A promotion copies AI entries by its own rules, which
+/// `tests/simulation/promotion.rs` checks.
+fn application_configs(environment: Environment) -> &'static [&'static str] {
+    match environment {
+        Environment::Test => &APPLICATION_CONFIGS,
+        Environment::Dev | Environment::Prod => &APPLICATION_CONFIGS[1..],
     }
 }
