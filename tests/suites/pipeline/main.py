@@ -148,7 +148,9 @@ class Walkthrough(contextlib.ExitStack):
         self.canary.check_pool(pool)
 
     def open_proposals(self) -> list[dict[str, object]]:
-        return list(self.cluster.nodes[0].run_remotely("config", "proposals", "--json").json)
+        proposals = self.cluster.nodes[0].run_remotely("config", "proposals", "--json").json
+        check(proposals, "the published proposals are missing")
+        return [proposal for proposal in proposals if proposal["phase"] == "open"]
 
     def stored_config(self, namespace: str) -> str:
         return self.cluster.nodes[1].run_remotely("config", "get", "shop.yaml", "-n", namespace).out
