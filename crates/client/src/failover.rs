@@ -7,7 +7,7 @@
 //!   outcome is unknown, and the caller gets an error that says so.
 //!
 //! A linearizable read precedes each write, so that a node that hangs or has no leader never receives one. The same read
-//! precedes the first request to another node after a write, which therefore sees that write.
+//! precedes the first request of a writing command to another node, which therefore never returns older data.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use http::{Method, Request, Response, StatusCode};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{HttpResponse, Transport, error_responses, parse_nacos_url};
+use super::{HttpResponse, ReadConsistency, Transport, error_responses, parse_nacos_url};
 use crate::http::{Body, HttpClient, HttpError, Result, Url};
 
 /// Time for which a request is retried while nodes respond, but none can execute it. An election takes 2 s.
@@ -36,7 +36,7 @@ const LIVENESS_PATH: &str = "/v3/admin/core/state/liveness";
 /// The cheapest linearizable read that every user may send.
 const CATCH_UP_PATH: &str = "/v3/admin/core/namespace/check?namespaceId=public&consistency=linearizable";
 /// Endings of the paths that accept a POST, but change nothing.
-const READ_ONLY_PATH_ENDINGS: [&str; 4] = ["/login", "/plan", "/promotion", "/rights"];
+const READ_ONLY_PATH_ENDINGS: [&str; 5] = ["/login", "/plan", "/promotion", "/conflicts", "/rights"];
 
 /// The nodes that a command does not use at the moment.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +45,7 @@ pub(super) struct Failover {
     standby: VecDeque<HttpClient>,
     /// Whether a write may have taken effect.
     has_written: bool,
-    /// Whether the current node may not have applied such a write yet.
+    /// Whether the current node may have older data than the command has written, or has read from another node.
     may_be_behind: bool,
 }
 
@@ -129,7 +129,8 @@ impl Transport {
         };
         // The clone has no connection, which would be outdated at the next turn of this node.
         failover.standby.push_back(self.http.clone());
-        failover.may_be_behind = failover.has_written;
+        failover.may_be_behind =
+            failover.has_written || self.read_consistency == ReadConsistency::Linearizable;
         self.http = next;
     }
 

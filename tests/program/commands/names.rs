@@ -188,6 +188,8 @@ fn lists_filter_by_namespace_and_show_its_name() {
             assert!(!public.contains("NAMESPACE NAME"), "{public}");
         }
     }
+    let compared = server.run_ok("config compare Production live");
+    assert!(compared.ends_with("  Production, live\n"), "{compared}");
     // The variable selects the namespace of a config, and does not hide the changes in others.
     let all = server.run("RNACOS_NAMESPACE=live changes").assert_exit(0, "");
     assert!(all.contains("of-public"), "{all}");

@@ -190,7 +190,7 @@ pub(crate) enum NamespaceCommand {
     ///
     /// When configs are promoted or cloned from or to this namespace, these keys keep the values of the target.
     Keys {
-        /// ID of the namespace.
+        /// ID or name of the namespace.
         #[arg(value_name = "NAMESPACE")]
         id: String,
         /// Mark a key and the keys below it, for example `spring.datasource` or `routes[*].uri`. Can be repeated.

@@ -68,7 +68,10 @@ pub(super) async fn list(
         rows.push(comparison_row(&config, namespaces));
     }
     let header = ["GROUP", "DATA ID", "STATE", "TEXTS"];
-    Ok(Output::table(context.json, &configs, header, &rows))
+    let output = Output::table(context.json, &configs, header, &rows);
+    context
+        .with_namespace_names(output, std::iter::repeat_n(namespaces, rows.len()))
+        .await
 }
 
 /// Formats a row such as `test=A prod=B`, where equal letters mean equal content, including environment-specific keys.
