@@ -107,7 +107,6 @@ fn denial_names_missing_permission() {
     for (command, permission) in [
         ("config put prod/shop/a one", "w on prod:shop:config/a"),
         ("config put prod/shop/a one --dry-run", "w on prod:shop:config/a"),
-        ("config push tree -n prod --yes", "w on prod:other:config/b"),
         ("config ls", "r on a part of public:*:config/*"),
         ("namespace add more", "role ROLE_ADMIN"),
         // This command uses gRPC.
@@ -118,6 +117,8 @@ fn denial_names_missing_permission() {
             &format!("authorization failed! missing permission: {permission}"),
         );
     }
+
+    run("config push tree -n prod --yes").assert_exit(1, "other/b: no write permission");
 
     let target = "/nacos/v1/cs/configs?tenant=prod&group=shop&dataId=a&content=1";
     let response = server.node.send_request_with_token(&token, "POST", target);

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -154,49 +155,61 @@ fn hung_node_is_skipped() {
     assert!(text.contains("no response within"), "{text}");
 }
 
+/// Pushes new content until the sender of `running` is dropped. Returns the messages of the successful pushes.
+fn push_repeatedly(dir: &Path, urls: &str, round: usize, running: &Receiver<()>) -> Vec<String> {
+    let mut published = Vec::new();
+    let mut unknown_count = 0;
+    for number in 0.. {
+        let message = format!("push-{round}-{number}");
+        write_file(dir, "tree/g/a", &message);
+        let output = run_at(dir, urls, &format!("config push tree --yes -m {message}"));
+        let text = combined_output(&output);
+        if output.status.success() {
+            published.push(message);
+        } else {
+            assert!(
+                text.contains("outcome is unknown") && !text.contains("nothing was changed"),
+                "{text}"
+            );
+            unknown_count += 1;
+        }
+        if running.try_recv() == Err(TryRecvError::Disconnected) {
+            break;
+        }
+    }
+    assert!(
+        unknown_count <= 1,
+        "one restart has interrupted {unknown_count} pushes"
+    );
+    published
+}
+
 /// Pushes without a pause while each node in turn is stopped or killed, and started again. The node that restarts is the
 /// first of the list.
 #[test]
 fn push_survives_restarts_or_reports_unknown_outcome() {
     let dir = TempDir::new().expect("a directory");
-    let nodes = start_cluster(&dir);
-    let mut nodes = Vec::from(nodes);
+    let dir_path = dir.path();
+    let mut nodes = Vec::from(start_cluster(&dir));
     let mut published = Vec::new();
-    let mut number = 0;
 
     for place in 0..3 {
         let urls = url_list(&Vec::from_iter(&nodes));
         let node = nodes.remove(0);
-        let restart = || {
-            let port = node.http_address().port();
+        let port = node.http_address().port();
+        // A node ends with the thread that has started it, so the pushes get the other thread.
+        std::thread::scope(|scope| {
+            let (restarting, running) = sync_channel(0);
+            let pushes = scope.spawn(move || push_repeatedly(dir_path, &urls, place, &running));
             if place == 1 {
                 node.kill();
                 drop(node);
             } else {
                 node.stop();
             }
-            Node::start(&dir.path().join(format!("node-{place}")), "env", port).ready()
-        };
-        std::thread::scope(|scope| {
-            let restarted = scope.spawn(restart);
-            while !restarted.is_finished() {
-                number += 1;
-                write_file(dir.path(), "tree/g/a", format!("value: {number}"));
-                let output = run_at(
-                    dir.path(),
-                    &urls,
-                    &format!("config push tree --yes -m push-{number}"),
-                );
-                let text = combined_output(&output);
-                if output.status.success() {
-                    published.push(format!("push-{number}"));
-                } else {
-                    let is_truthful =
-                        text.contains("outcome is unknown") && !text.contains("nothing was changed");
-                    assert!(is_truthful, "{text}");
-                }
-            }
-            nodes.push(restarted.join().expect("the node restarts"));
+            nodes.push(Node::start(&dir_path.join(format!("node-{place}")), "env", port).ready());
+            drop(restarting);
+            published.extend(pushes.join().expect("the pushes succeed"));
         });
     }
 
@@ -209,5 +222,4 @@ fn push_survives_restarts_or_reports_unknown_outcome() {
         let count = messages.iter().filter(|stored| *stored == message).count();
         assert_eq!(count, 1, "{message} in {messages:?}");
     }
-    assert!(published.len() + 3 >= number, "{published:?} of {number}");
 }
