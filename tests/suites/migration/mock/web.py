@@ -22,11 +22,13 @@ ABSENT_IN_3 = (
     "GET /v3/admin/ai/skills/list",
     "GET /v3/admin/cs/config/gray",
     "GET /v3/admin/cs/config/names",
+    "GET /v3/admin/rnacos/pushes/revisions",
     "GET /v3/admin/rnacos/secrets",
     "GET /v3/console/rnacos/follow/site",
     "GET /v3/console/rnacos/namespaces/holdings",
     "GET /v3/console/rnacos/namespaces",
     "POST /v3/admin/cs/config/rights",
+    "POST /v3/admin/rnacos/configs/promotion",
     "POST /v3/admin/rnacos/releases",
 )
 METADATA_CHARS_MAX = 1024
