@@ -125,6 +125,7 @@ pub struct Configs {
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
+    comparisons: environments::ComparisonCache,
     read_index: ReadIndexBatcher,
     metrics: Arc<Metrics>,
     /// Ends waiting requests at shutdown.
@@ -141,6 +142,7 @@ impl Configs {
         settings: settings::Config,
     ) -> Configs {
         Configs {
+            comparisons: environments::ComparisonCache::default(),
             history: ConfigHistoryReader {
                 state: Arc::clone(&shared.state),
             },

@@ -1,3 +1,5 @@
+//! Cases of merging the contents of two namespaces.
+
 mod seeded;
 
 use super::*;

@@ -4,6 +4,7 @@ use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::api::promotion::PromotionRequest;
 use engine::error::{Error, Result};
+use rnacos_service::config::promotion;
 
 // A lagging node could miss a key that was just marked, so these routes wait for the leader's state.
 #[rustfmt::skip]
@@ -19,5 +20,7 @@ fn plan_promotion(call: Call<'_>) -> Result<HandlerOutput> {
         ))
     })?;
     let permissions = call.permissions();
-    call.reply_expensive_read(move |services| services.configs.plan_promotion(&permissions, &request))
+    call.reply_expensive_read(move |services| {
+        promotion::plan_promotion(&services.configs, &permissions, &request)
+    })
 }

@@ -2,7 +2,10 @@
 //! production.
 
 use std::cmp::Ordering;
+use std::collections::HashMap;
 use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::Configs;
 use super::promotion::content_of;
@@ -11,7 +14,7 @@ use domain::access::{Resource, VisibilityFilter};
 use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query};
 use domain::environment_keys::{Content, Marks, intended_differences, merge};
-use domain::model::{NamespaceId, Page, PageRequest};
+use domain::model::{Md5, NamespaceId, Page, PageRequest};
 use engine::error::Result;
 
 /// Maximum number of namespaces in one comparison; a wider table would be unreadable.
@@ -50,6 +53,49 @@ pub struct EnvironmentMarks {
     own: Vec<Marks>,
     /// The marks of each namespace together with those of each other one.
     pairs: Vec<Vec<Marks>>,
+    /// Identifies the marks of all namespaces; `None` if there are none.
+    digest: Option<Md5>,
+}
+
+/// Remembers which configs differ only in environment-specific keys. Every page of a comparison counts all configs, and
+/// would otherwise parse them again.
+#[derive(Debug, Default)]
+pub(super) struct ComparisonCache(Mutex<HashMap<Md5, bool>>);
+
+impl ComparisonCache {
+    /// Maximum number of results. A full cache is emptied.
+    const RESULTS_MAX: usize = 200_000;
+
+    fn differs_in_environment_keys(&self, row: &EnvironmentRow, marks: &EnvironmentMarks) -> bool {
+        let Some(marks_digest) = marks.digest.filter(|_| row.has_different_md5()) else {
+            return false;
+        };
+        let mut inputs = marks_digest.to_string();
+        for cell in &row.cells {
+            inputs.push('\n');
+            if let Some(entry) = cell {
+                let kind = entry.attributes.kind.as_str();
+                let has_data_key = !entry.attributes.encrypted_data_key.is_empty();
+                inputs.push_str(&format!(
+                    "{} {kind} {has_data_key} {}",
+                    entry.md5,
+                    entry.key.data_id()
+                ));
+            }
+        }
+        let key = Md5::of(inputs.as_bytes());
+        if let Some(known) = self.0.lock().get(&key) {
+            return *known;
+        }
+
+        let result = marks.is_promoted_everywhere(row);
+        let mut results = self.0.lock();
+        if results.len() >= ComparisonCache::RESULTS_MAX {
+            results.clear();
+        }
+        results.insert(key, result);
+        result
+    }
 }
 
 impl EnvironmentMarks {
@@ -194,7 +240,7 @@ impl Configs {
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
             let mut row = build_environment_row(places, namespaces);
-            row.differs_in_environment_keys = row.has_different_md5() && marks.is_promoted_everywhere(&row);
+            row.differs_in_environment_keys = self.comparisons.differs_in_environment_keys(&row, &marks);
             let is = |one: ContentComparison| match one {
                 ContentComparison::Differs if wanted.is_overlapping => row.has_different_content(),
                 ContentComparison::Unequal => matches!(
@@ -231,7 +277,9 @@ impl Configs {
         let pairs = keys
             .iter()
             .map(|own| keys.iter().map(|other| Marks::new(own.union(other))).collect());
+        let has_marks = keys.iter().any(|own| !own.is_empty());
         Ok(EnvironmentMarks {
+            digest: has_marks.then(|| Md5::of(format!("{keys:?}").as_bytes())),
             own: keys.iter().map(Marks::new).collect(),
             pairs: pairs.collect(),
         })

@@ -42,55 +42,55 @@ const PAGE_CONTENT_BYTES: usize = 8 << 20;
 /// Maximum number of keys in each list of an item. The others are omitted.
 const LISTED_KEYS_MAX: usize = 1_000;
 
-impl Configs {
-    /// Returns a page of the plan for a promotion. This parses contents, so call it from a blocking thread.
-    ///
-    /// # Errors
-    /// The request is invalid, the caller may read nothing in a namespace that it selects by pattern, or the stored
-    /// marks cannot be read.
-    pub fn plan_promotion(
-        &self,
-        permissions: &CallerPermissions,
-        request: &PromotionRequest,
-    ) -> Result<PromotionPlan> {
-        let page = self.select_for_promotion(permissions, request, PAGE_CONFIGS_MAX)?;
-        let target = NamespaceId::new(&request.target_namespace_id);
-        let mut planner = Planner {
-            configs: self,
-            request,
-            confirmed: confirmed_keys(&request.confirmed_keys)?,
-            visible_configs: permissions.visibility_filter_or_empty(Kind::Config),
-            visible_secrets: permissions.visibility_filter_or_empty(Kind::Secret),
-            scheduled: self.scheduled_changes(&page.configs, request.at_ms)?,
-            marks_by_source: HashMap::new(),
-            content_bytes: 0,
-        };
+/// Returns a page of the plan for a promotion. This parses contents, so call it from a blocking thread.
+///
+/// # Errors
+/// The request is invalid, the caller may read nothing in a namespace that it selects by pattern, or the stored
+/// marks cannot be read.
+pub fn plan_promotion(
+    configs: &Configs,
+    permissions: &CallerPermissions,
+    request: &PromotionRequest,
+) -> Result<PromotionPlan> {
+    let page = configs.select_for_promotion(permissions, request, PAGE_CONFIGS_MAX)?;
+    let target = NamespaceId::new(&request.target_namespace_id);
+    let mut planner = Planner {
+        configs,
+        request,
+        confirmed: confirmed_keys(&request.confirmed_keys)?,
+        visible_configs: permissions.visibility_filter_or_empty(Kind::Config),
+        visible_secrets: permissions.visibility_filter_or_empty(Kind::Secret),
+        scheduled: configs.scheduled_changes(&page.configs, request.at_ms)?,
+        marks_by_source: HashMap::new(),
+        content_bytes: 0,
+    };
 
-        let mut plan = PromotionPlan {
-            total: page.total,
-            ..PromotionPlan::default()
-        };
-        for selected in &page.configs {
-            plan.items.push(planner.plan_config(selected)?);
-            plan.next_cursor = (plan.items.len() < page.remaining).then(|| selected.cursor());
-            if planner.content_bytes >= PAGE_CONTENT_BYTES {
-                break;
-            }
+    let mut plan = PromotionPlan {
+        total: page.total,
+        ..PromotionPlan::default()
+    };
+    for selected in &page.configs {
+        plan.items.push(planner.plan_config(selected)?);
+        plan.next_cursor = (plan.items.len() < page.remaining).then(|| selected.cursor());
+        if planner.content_bytes >= PAGE_CONTENT_BYTES {
+            break;
         }
-
-        let mut shown_marks = BTreeSet::new();
-        let sources = BTreeSet::from_iter(page.configs.iter().map(|selected| selected.source.namespace_id()));
-        for source in sources.iter().filter(|source| **source != target) {
-            for namespace in [source, &target] {
-                if permissions.can_read_namespace(namespace) {
-                    shown_marks.extend(self.environment_keys(namespace)?);
-                }
-            }
-        }
-        plan.environment_keys = Vec::from_iter(shown_marks);
-        Ok(plan)
     }
 
+    let mut shown_marks = BTreeSet::new();
+    let sources = BTreeSet::from_iter(page.configs.iter().map(|selected| selected.source.namespace_id()));
+    for source in sources.iter().filter(|source| **source != target) {
+        for namespace in [source, &target] {
+            if permissions.can_read_namespace(namespace) {
+                shown_marks.extend(configs.environment_keys(namespace)?);
+            }
+        }
+    }
+    plan.environment_keys = Vec::from_iter(shown_marks);
+    Ok(plan)
+}
+
+impl Configs {
     /// The keys that a namespace marks as environment-specific.
     pub(super) fn environment_keys(&self, namespace: &NamespaceId) -> Result<BTreeSet<String>> {
         let settings = SettingsDocumentStore::new(&self.log, &self.state).get::<Settings>(namespace)?;
