@@ -524,7 +524,7 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
   await release(page, 'Save labels');
   await page.getByRole('row', { name: /1\.0\.0.*latest.*stable/ }).waitFor();
   await button(page, 'Take 1.0.0 offline…').click();
-  await sees(page.getByRole('dialog'), 'No version will be online,');
+  await sees(page.getByRole('dialog'), 'There will be no default version,');
   await button(page, 'Propose or schedule…').click();
   await page
     .getByLabel('Publish at')

@@ -69,11 +69,16 @@ export const ai: Record<string, string> = {
   'No parameters.': '没有参数。',
   'No version': '无版本',
   'No version is online, so clients cannot fetch this entry.': '没有已上线的版本，客户端获取不到任何内容。',
-  'There will be no default version, so clients that name none cannot fetch this entry.': '将不再有默认版本，未指定版本的客户端无法获取此资源。',
-  'All online versions were rolled back, so clients that name no version cannot fetch this entry.': '所有已上线的版本都已被回滚，未指定版本的客户端无法获取此资源。',
-  'Clients can fetch this version. They get it by default if it is the highest one, unless it was rolled back or does not run.': '客户端可以获取此版本。如果它的版本号最高，未指定版本的客户端也会获取它，除非它已被回滚或没有在运行。',
-  'Version {{marked}} is marked as the latest, but is not running. Clients get {{latest}}, but gateways follow the mark.': '版本 {{marked}} 被标记为最新版本，但没有在运行。客户端获取的是 {{latest}}，网关则仍跟随标记。',
-  '{{version}} is not running. Until it does, clients get another version if one runs.': '{{version}} 没有在运行。在它运行之前，如有其他版本在运行，客户端将获取其他版本。',
+  'There will be no default version, so clients that name none cannot fetch this entry.':
+    '将不再有默认版本，未指定版本的客户端无法获取此资源。',
+  'All online versions were rolled back, so clients that name no version cannot fetch this entry.':
+    '所有已上线的版本都已被回滚，未指定版本的客户端无法获取此资源。',
+  'Clients can fetch this version. They get it by default if it is the highest one, unless it was rolled back or does not run.':
+    '客户端可以获取此版本。如果它的版本号最高，未指定版本的客户端也会获取它，除非它已被回滚或没有在运行。',
+  'Version {{marked}} is marked as the latest, but is not running. Clients get {{latest}}, but gateways follow the mark.':
+    '版本 {{marked}} 被标记为最新版本，但没有在运行。客户端获取的是 {{latest}}，网关则仍跟随标记。',
+  '{{version}} is not running. Until it does, clients get another version if one runs.':
+    '{{version}} 没有在运行。在它运行之前，如有其他版本在运行，客户端将获取其他版本。',
   'marked, not running': '已标记，未运行',
   'rolled back': '已回滚',
   'no version online': '未上线',

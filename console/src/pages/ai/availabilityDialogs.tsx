@@ -59,7 +59,9 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
       {isOn ? (
         <>
           <p className="second">
-            {t('Clients can fetch this version. They get it by default if it is the highest one, unless it was rolled back or does not run.')}
+            {t(
+              'Clients can fetch this version. They get it by default if it is the highest one, unless it was rolled back or does not run.',
+            )}
           </p>
           <Compared name={entry} before={entry.latest} after={version} />
         </>
@@ -75,7 +77,11 @@ export function WithdrawalPreview({ entry, version }: { entry: Entry; version: s
   const { t } = useTranslation();
   const latest = version === entry.latest ? entry.fallback : entry.latest;
   if (latest === '')
-    return <p className="warn">{t('There will be no default version, so clients that name none cannot fetch this entry.')}</p>;
+    return (
+      <p className="warn">
+        {t('There will be no default version, so clients that name none cannot fetch this entry.')}
+      </p>
+    );
   if (latest === entry.latest)
     return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;
   return (

@@ -140,8 +140,8 @@ function Unpublished({ entry }: { entry: Entry }) {
         {draft
           ? t('Version {{version}} is a draft on the server and is not served to clients.', { version: draft })
           : entry.versions.some(one => one.state === 'online')
- ? t('All online versions were rolled back, so clients that name no version cannot fetch this entry.')
- : t('No version is online, so clients cannot fetch this entry.')}
+            ? t('All online versions were rolled back, so clients that name no version cannot fetch this entry.')
+            : t('No version is online, so clients cannot fetch this entry.')}
       </p>
       <Link className="button" to={aiVersionsPath(entry.kind, entry.namespaceId, entry.name, draft)}>
         {t('Show versions')}

@@ -61,7 +61,9 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   /** Only reverting the release restores the exact state of an MCP server or agent. */
   const back = isResource(entry)
     ? latest !== '' &&
-      ((close: () => void) => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)
+      ((close: () => void) => (
+        <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />
+      ))
     : undefined;
   return (
     <Change
