@@ -23,6 +23,9 @@ pub struct PromotionRequest {
     /// Skips the configs that exist in the target.
     #[serde(default)]
     pub only_new: bool,
+    /// Skips what applications write for themselves even if `configs` names it, as after "Select all".
+    #[serde(default)]
+    pub skip_application_data: bool,
     /// Also copies the description, tags and similar attributes to existing configs.
     #[serde(default)]
     pub with_attributes: bool,

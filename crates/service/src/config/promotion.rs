@@ -191,7 +191,7 @@ impl Planner<'_> {
             Some(ApplicationData::AiEntry) => {
                 return Ok(with_reason(item, PromotionAction::Skip, PromotionReason::AiEntry));
             }
-            Some(_) if !selected.is_named => {
+            Some(_) if !selected.is_named || self.request.skip_application_data => {
                 return Ok(with_reason(
                     item,
                     PromotionAction::Skip,
