@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
 import { formatted } from '../src/lib/syntax/syntaxCheck';
 import { formatOf, keysOf, plainKey } from '../src/lib/environments/keyValueParsing';
-import { promotedContent } from '../src/lib/environments/promotedContent';
+import type { Plan } from '../src/lib/environments/promotionPlan';
 
 const [binary = '', directory = ''] = process.argv.slice(2);
 let seed = 1;
@@ -27,31 +27,51 @@ const varied = (text: string): string =>
     },
   );
 
-for (const name of readdirSync(directory).sort()) {
-  const [type, text] = [formatOf(null, name), readFileSync(`${directory}/${name}`, 'utf8')];
-  if (!['yaml', 'json', 'properties'].includes(type)) continue;
-  if (type !== 'properties')
-    emit({ kind: 'format', name, type, source: text, target: text, marks: [], result: formatted(type, text) });
-  const keys = [...(keysOf(type, text)?.keys() ?? [])].map(key =>
-    plainKey(key)
-      .replace(/\[\d+\]/g, '[*]')
-      .split('.'),
-  );
-  for (let round = 0; round < 4 && keys.length > 0; round += 1) {
-    const marks = [0, 0, 1].map(up =>
-      keys[random(keys.length)]!.filter((_, at, all) => at === 0 || at < all.length - up).join('.'),
+type Call = (path: string, body?: object, method?: string) => Promise<string>;
+
+/** The content that the server plans for the target; `null` if it holds the config back. */
+async function promoted(
+  call: Call,
+  file: { name: string; type: string; source: string; target: string; marks: string[] },
+) {
+  const { name, type, marks } = file;
+  for (const tenant of ['source', 'target'] as const)
+    await call('v1/cs/configs', { tenant, group: 'g', dataId: name, type, content: file[tenant] });
+
+  const setMarks = (action: 'allow' | 'forbid'): Promise<string> =>
+    call('v3/admin/rnacos/namespaces', { namespaceId: 'target', [action]: JSON.stringify(marks) }, 'PUT');
+  await setMarks('allow');
+  const response = await call('v3/admin/rnacos/configs/promotion', {
+    targetNamespaceId: 'target',
+    configs: [{ namespaceId: 'source', groupName: 'g', dataId: name }],
+  });
+  await setMarks('forbid');
+
+  const [item] = (JSON.parse(response) as { data: Plan }).data.items;
+  return item!.action === 'unchanged' ? file.target : (item!.change?.content ?? null);
+}
+
+async function emitFileCases(call: Call): Promise<void> {
+  for (const id of ['source', 'target'])
+    await call('v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
+  for (const name of readdirSync(directory).sort()) {
+    const [type, text] = [formatOf(null, name), readFileSync(`${directory}/${name}`, 'utf8')];
+    if (!['yaml', 'json', 'properties'].includes(type)) continue;
+    if (type !== 'properties')
+      emit({ kind: 'format', name, type, source: text, target: text, marks: [], result: formatted(type, text) });
+    const keys = [...(keysOf(type, text)?.keys() ?? [])].map(key =>
+      plainKey(key)
+        .replace(/\[\d+\]/g, '[*]')
+        .split('.'),
     );
-    const [source, target] = round % 2 ? [text, varied(text)] : [varied(text), text];
-    emit({
-      kind: 'promotion',
-      name,
-      type,
-      source,
-      target,
-      marks,
-      result: promotedContent({ dataId: name, type, content: source }, { dataId: name, type, content: target }, marks)
-        .text,
-    });
+    for (let round = 0; round < 4 && keys.length > 0; round += 1) {
+      const marks = [0, 0, 1].map(up =>
+        keys[random(keys.length)]!.filter((_, at, all) => at === 0 || at < all.length - up).join('.'),
+      );
+      const [source, target] = round % 2 ? [text, varied(text)] : [varied(text), text];
+      const file = { name, type, source, target, marks };
+      emit({ kind: 'promotion', ...file, result: await promoted(call, file) });
+    }
   }
 }
 
@@ -80,20 +100,22 @@ const ALPHABETS = [
 const server = spawn(binary, ['dev', '--free-ports', '--json'], { stdio: ['pipe', 'pipe', 'inherit'] });
 try {
   const { serverAddr } = JSON.parse(String((await once(server.stdout, 'data'))[0])) as { serverAddr: string };
-  const call = async (path: string, body?: Record<string, string>): Promise<string> => {
-    const isJson = path.includes('secrets');
+  const call: Call = async (path, body, method = 'POST') => {
+    const isJson = /secrets|promotion/.test(path);
     const response = await fetch(
       `http://${serverAddr}/nacos/${path}`,
       body && {
-        method: 'POST',
+        method,
         ...(isJson
           ? { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
-          : { body: new URLSearchParams(body) }),
+          : { body: new URLSearchParams(body as Record<string, string>) }),
       },
     );
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
     return response.text();
   };
+  await emitFileCases(call);
+
   const set = (value: string): Promise<string> => call('v3/admin/rnacos/secrets', { name: 's', value });
   const login = { username: 'app', password: 'correct horse' };
   await call('v1/auth/users', login);

@@ -8,6 +8,7 @@ import { configs } from './zh/configs.ts';
 import { migration } from './zh/migration.ts';
 import { namespaces } from './zh/namespaces.ts';
 import { pages } from './zh/paletteAndSummaries.ts';
+import { promotion } from './zh/promotion.ts';
 import { secrets } from './zh/secrets.ts';
 import { services } from './zh/services.ts';
 import { shared } from './zh/shared.ts';
@@ -24,6 +25,7 @@ export const zh: Record<string, string> = {
   ...migration,
   ...namespaces,
   ...pages,
+  ...promotion,
   ...secrets,
   ...services,
   ...shared,

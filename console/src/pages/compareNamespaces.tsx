@@ -12,6 +12,7 @@ import {
   guessEnvironments,
   nameOf,
 } from '../lib/environments/comparison';
+import { useNamespaceSettings } from '../lib/namespaces/settings';
 import { useNamespaces, useReadable, useRights } from '../session';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Empty, Loaded } from '../ui/queryStates';
@@ -19,7 +20,7 @@ import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
 import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { SearchField, filterNow, useFilters } from '../ui/urlFilters';
-import { Promote } from './compareNamespaces/promoteDialog';
+import { PromotionDialog } from './promotion/promotionDialog';
 import { KeysOfBrowser } from './compareNamespaces/environmentKeyToggle';
 import { Table } from './compareNamespaces/table';
 import { ListLink } from '../ui/listLink';
@@ -89,6 +90,7 @@ function Compared({ stages }: { stages: string[] }) {
   const place = useNamespaceName();
   const attempt = useBackgroundAction();
   const rights = useRights();
+  const settings = useNamespaceSettings();
   const state = filter('state') || 'unequal';
   const { from, to } = endsOf(stages, filter);
   const search = {
@@ -129,6 +131,8 @@ function Compared({ stages }: { stages: string[] }) {
   const [brought, setBrought] = useState<{ names: ConfigName[]; to: string } | null>(null);
   const bring = (rows: Row[], namespaceId: string, to: string): void =>
     setBrought({ names: rows.map(({ groupName, dataId }) => ({ namespaceId, groupName, dataId })), to });
+  const hasMarkedKeys = stages.some(id => settings(id).mayDiffer.length > 0);
+  const aboutMarkedKeys = t('Configs that differ only in environment-specific keys count as identical.');
   const counts = query.data;
   const states = [
     { name: 'unequal', text: t('Different or missing'), count: counts?.unequal },
@@ -208,7 +212,7 @@ function Compared({ stages }: { stages: string[] }) {
           (state === 'unequal' && same > 0 && !unknown ? (
             <Empty
               title={t('No differences')}
-              about={t('{{count}} configs are identical in all selected namespaces.', { count: same })}
+              about={`${t('{{count}} configs are identical in all selected namespaces.', { count: same })} ${hasMarkedKeys ? aboutMarkedKeys : ''}`}
             />
           ) : (
             <Empty title={t('No matching configs')} about={t('Try another filter, or select other namespaces.')} />
@@ -217,7 +221,10 @@ function Compared({ stages }: { stages: string[] }) {
       >
         {found => (
           <>
-            <p className="bar help">{t('Within a row, the same letter means identical content.')}</p>
+            <p className="bar help">
+              {t('Within a row, the same letter means identical content.')}{' '}
+              {found.configs.pageItems.some(row => row.differsInEnvironmentKeys) && aboutMarkedKeys}
+            </p>
             <Table
               rows={found.configs.pageItems}
               stages={found.namespaces}
@@ -253,12 +260,12 @@ function Compared({ stages }: { stages: string[] }) {
         )}
       </div>
       {brought && (
-        <Promote
-          {...brought}
+        <PromotionDialog
+          request={{ targetNamespaceId: brought.to, configs: brought.names }}
           onDone={() =>
             brought.to === to &&
             choose(
-              brought.names.map(name => ({ ...name, cells: [] })),
+              brought.names.map(name => ({ ...name, cells: [], environmentKeys: [] })),
               false,
             )
           }

@@ -24,7 +24,8 @@ import { NewConfig } from './configs/newConfig';
 import { useExport } from './configs/export';
 import { MoreActions } from './configs/moreActionsMenu';
 import { ConfigFilters } from './configs/filters';
-import { Copy, Import } from './configs/importAndClone';
+import { Clone } from './configs/clone';
+import { Import } from './configs/zipImport';
 import { FROM_FILE, FromNacos } from './import/importLink';
 import { SearchAllNamespaces } from '../ui/namespaceSelector';
 
@@ -290,7 +291,7 @@ export function Configs() {
       {exportDialog}
       {asked === 'new' && <NewConfig onClose={() => setAsked(null)} />}
       {asked === 'import' && <Import onClose={() => setAsked(null)} />}
-      {asked === 'copy' && <Copy chosen={selected} onClose={() => setAsked(null)} />}
+      {asked === 'copy' && <Clone chosen={selected} onClose={() => setAsked(null)} />}
       {asked === 'delete' && (
         <DeleteSelected selected={selected} search={params} onClose={() => setAsked(null)} onDone={() => choose([])} />
       )}

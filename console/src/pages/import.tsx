@@ -9,7 +9,7 @@ import { useRefresh } from '../session';
 import { Loaded } from '../ui/queryStates';
 import { Field } from '../ui/formField';
 import { filterNow } from '../ui/urlFilters';
-import { Import as ZipImport } from './configs/importAndClone';
+import { Import as ZipImport } from './configs/zipImport';
 import { JOB, useJob } from './import/jobQuery';
 import { FROM_FILE } from './import/importLink';
 import { Login } from './import/remoteLoginFields';

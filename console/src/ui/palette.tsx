@@ -5,6 +5,7 @@ import { type KeyboardEvent, useEffect, useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useNavigate } from 'react-router';
 import { setInstancesEnabled } from '../lib/services/instanceOverrides';
+import { useDebounced } from '../lib/browser/debouncedValue';
 import { FOUND } from '../lib/navigation/paths';
 import { parseQuery } from '../lib/navigation/paletteQuery';
 import { useRefresh } from '../session';
@@ -22,15 +23,6 @@ const PAUSE_MS = 120;
 /** A search in the texts of all configs costs the server more. */
 const LONG_PAUSE_MS = 400;
 const HALF_HOUR_S = 1_800;
-
-function useLater(text: string, pauseMs: number): string {
-  const [last, setLast] = useState(text);
-  useEffect(() => {
-    const later = setTimeout(() => setLast(text), pauseMs);
-    return () => clearTimeout(later);
-  }, [text, pauseMs]);
-  return last;
-}
 
 export function Palette({ early, onClose }: { early: BufferedKeys; onClose: () => void }) {
   const [act, setAct] = useState<Act | null>(null);
@@ -71,10 +63,10 @@ function Find({ early, onClose, onAct }: { early: BufferedKeys; onClose: () => v
   const [chosen, setChosen] = useState({ at: 0, typed: '' });
   /** The query for which Enter was pressed before the results arrived. */
   const [hurried, setHurried] = useState(early.isEntered ? early.text : null);
-  const asked = useLater(typed, PAUSE_MS);
+  const asked = useDebounced(typed, PAUSE_MS);
   const command = parseQuery(asked);
   const text = asked.trim();
-  const finds = useSearchResults(text, useLater(typed, LONG_PAUSE_MS) === asked);
+  const finds = useSearchResults(text, useDebounced(typed, LONG_PAUSE_MS) === asked);
   // A text such as “undo log” is both a command and a search.
   const targets = useSearchResults(command.verb ? command.text : '', false);
   const actions = useCommandActions(command, targets);

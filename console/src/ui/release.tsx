@@ -33,7 +33,7 @@ import { Dialog, isTyping } from './dialogs';
 import { Field } from './formField';
 import { checkRelease } from './release/allowedModes';
 import { Preview, syntaxIssuesOf } from './release/preview';
-import { TimeField, type When, atMsOf, isSet } from './release/scheduleField';
+import { TimeField, type When, atMsOf, enteredMsOf, isSet } from './release/scheduleField';
 import { FIRST_PERCENT, useFirstStep } from './release/firstGrayStep';
 import { GrayReach } from './release/grayReach';
 import { useReviewedBases } from './release/reviewedBases';
@@ -98,8 +98,8 @@ export interface ReleaseProps<Answer> {
   done?: string | ((answer: Answer) => string);
   /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
-  /** The fields are only a first step: `action` leads to another dialog, which makes the release. */
-  onNext?: () => void;
+  /** Reports the scheduled time, for changes that depend on it. */
+  onSchedule?: (atMs: number | undefined) => void;
   onDone?: (outcome: Outcome<Answer>) => unknown;
   /** Handles a conflict. By default all queries are refetched, which updates `changes`. */
   onConflict?: (input: ReleaseInput) => unknown;
@@ -131,7 +131,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     isReady = true,
     isRevision = false,
     begin,
-    onNext,
+    onSchedule,
     onClose,
   } = props;
   const { t } = useTranslation();
@@ -169,15 +169,10 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     freeze,
   });
 
-  const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
+  const needsOthers = isRevision || !rights.write || rights.approvals > 0;
   const canSkipApproval = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
-  const mode = onNext
-    ? 'now'
-    : choice === 'emergency' && canSkipApproval
-      ? 'emergency'
-      : choice === 'propose' || needsOthers
-        ? 'propose'
-        : 'now';
+  const mode =
+    choice === 'emergency' && canSkipApproval ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
   const hasTime = mode === 'propose' && rights.write;
   const hasSyntaxError = mistakes.some(Boolean);
   const routeOf = (): ReleaseOptions => {
@@ -185,6 +180,9 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     if (mode === 'emergency') return { reason, emergencyReason: input.emergency.trim() };
     return mode === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(input.when) : undefined };
   };
+
+  const scheduledMs = hasTime ? enteredMsOf(input.when) : undefined;
+  useEffect(() => onSchedule?.(scheduledMs), [onSchedule, scheduledMs]);
 
   const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers);
   const hasBegun = useRef(false);
@@ -222,8 +220,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         onSubmit={event => {
           event.preventDefault();
           event.stopPropagation();
-          if (onNext) onNext();
-          else if (!isBarred && !blocked) void make(routeOf, input);
+          if (!isBarred && !blocked) void make(routeOf, input);
         }}
       >
         <WriteTarget ids={props.namespaces ?? changes.map(one => one.namespaceId)} />
@@ -255,19 +252,17 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           </label>
         )}
         {step && startsGray && <GrayReach plan={step} />}
-        {!onNext && (
-          <Field
-            name={t('Reason for change')}
-            help={mode === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}
-          >
-            <input
-              maxLength={512}
-              ref={focusIfFirst}
-              value={input.why}
-              onChange={event => setEntered({ ...entered, why: event.target.value })}
-            />
-          </Field>
-        )}
+        <Field
+          name={t('Reason for change')}
+          help={mode === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}
+        >
+          <input
+            maxLength={512}
+            ref={focusIfFirst}
+            value={input.why}
+            onChange={event => setEntered({ ...entered, why: event.target.value })}
+          />
+        </Field>
         {hasTime && <TimeField when={input.when} onChange={when => setEntered({ ...entered, when })} />}
         {mode === 'emergency' && (
           <Field
@@ -323,7 +318,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             <button type="button" className="button" onClick={onClose}>
               {t('Cancel')}
             </button>
-            {mode === 'now' && !blocked && !onNext && other('propose', t('Propose or schedule…'))}
+            {mode === 'now' && !blocked && other('propose', t('Propose or schedule…'))}
             {mode === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
             {mode === 'propose' && canSkipApproval && other('emergency', t('Emergency publish…'), 'danger')}
             {mode === 'emergency' && other('usual', t('Propose instead'))}
@@ -352,7 +347,6 @@ function usePlan<Answer>({
   isReady = true,
   begin,
   atOnce,
-  onNext,
 }: ReleaseProps<Answer>) {
   const id = useId();
   const userRights = useRights();
@@ -394,7 +388,7 @@ function usePlan<Answer>({
   // Only the server knows whether it refuses content with a syntax error or with references to secrets.
   const mayBeRefused =
     Boolean(syntax.data?.some(Boolean)) || changes.some(one => referencedNames(one.after?.content ?? '').length > 0);
-  const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && mayBeRefused));
+  const needsLook = isReady && (round > 0 || !(allowed || atOnce) || (!atOnce && mayBeRefused));
   const outlook = useQuery({
     ...once,
     queryKey: ['outlook', key],

@@ -65,6 +65,7 @@ releasing('promotion by key preserves environment-specific values', async () => 
   await page.getByRole('dialog').getByText('These environment-specific keys keep their values:').waitFor();
   await release(page, 'Publish to Production', { isOwn: true });
   await has('one', 'shop.yaml', PROD.replace('10', '32'));
+  await page.getByText(/^2 configs are identical.*only in environment-specific keys/).waitFor();
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await has('one', 'shop.yaml', PROD);
   assert.deepEqual(wrong, []);
@@ -82,7 +83,10 @@ releasing('selected configs are promoted in one release, with the keys chosen by
   await at.server.ask('PUT', SETTINGS, { namespaceId: 'prod', allow: JSON.stringify([URL_KEY, PASSWORD_KEY]) });
   await page.getByRole('button', { name: 'Promote to Production…' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByText(/are skipped because their environment-specific keys.*many\/broken.yaml/).waitFor();
+  await dialog
+    .getByRole('group', { name: 'many/broken.yaml' })
+    .getByText(/cannot be parsed/)
+    .waitFor();
   await dialog.getByLabel('After').getByText('db-prod').waitFor();
   await isAccessible(page);
   await shoot(page, 'stages-bring');

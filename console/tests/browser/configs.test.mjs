@@ -259,14 +259,13 @@ releasing('many configs are exported, imported with each policy, copied and dele
     await dialog.getByLabel('If a config exists').selectOption(policy);
   };
   await copy('SKIP');
-  await dialog.getByText('Skipped: 1').waitFor();
+  await dialog.getByText(/^Skipped, because they exist in copies:.*many-a/).waitFor();
   await release(page, 'Clone');
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
   await copy('OVERWRITE');
-  await dialog.getByRole('button', { name: 'Continue' }).click();
   await dialog.getByLabel('Current version').getByText('new').waitFor();
-  await dialog.getByRole('heading', { name: 'Clone 1 config' }).waitFor();
-  if (await release(page, 'Publish to copies')) await page.getByText('Cloned 1 config to copies.').waitFor();
+  await dialog.getByText('1 config is unchanged and will be skipped.').waitFor();
+  if (await release(page, 'Clone')) await page.getByText('Cloned 1 config to copies.').waitFor();
   assert.deepEqual(await texts('copies'), ['many-a: old', 'many-b: old']);
 
   await choose(page, 'many-a', 'many-b');
@@ -408,8 +407,7 @@ test('a copy to a namespace that the user may only read becomes a proposal', asy
   await choose(page, 'asked-a', 'asked-b');
   await page.getByRole('button', { name: 'Clone…' }).click();
   await page.getByLabel('Target namespace').selectOption('live');
-  await page.getByRole('button', { name: 'Continue' }).click();
-  await page.getByText(/Skipped:.*asked-a/).waitFor();
+  await page.getByText(/^Skipped, because they exist.*asked-a/).waitFor();
   await confirm(page, 'Propose');
   await page.getByText('ines proposed it').waitFor();
   await page.locator('.proposal-change h2 a').first().waitFor();
@@ -532,11 +530,9 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('New Data ID').fill('template.txt');
   assert.equal(await dialog.getByLabel('Target namespace').inputValue(), 'public');
-  await dialog.getByRole('button', { name: 'Continue' }).click();
-  await dialog.getByRole('button', { name: 'Choose another name' }).click();
+  await dialog.getByText(/^Skipped, because they exist in public:.*template\.txt/).waitFor();
   await dialog.getByLabel('New Data ID').fill('billing.txt');
   await dialog.getByLabel('New group').fill('finance');
-  await dialog.getByRole('button', { name: 'Continue' }).click();
   await confirm(page, 'Clone');
   const { content, appName, configTags } = await at.server.ask('GET', '/v3/admin/cs/config', {
     namespaceId: 'public',

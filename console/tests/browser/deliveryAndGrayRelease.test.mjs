@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import http from 'node:http';
 import { test } from 'node:test';
 import {
+  PASSWORD,
   confirm,
   fits,
   go,
@@ -430,5 +431,31 @@ test('the focus stays in the page when a gray release starts and stops', async (
   await stop.waitFor({ state: 'detached' });
   await page.locator('main:focus-within').waitFor();
   for (const one of all) one.end();
+  assert.deepEqual(wrong, []);
+});
+
+test('a listener is shown with its user and the services that it provides', async () => {
+  await at.server.publish('orders.yaml', 'size: 1');
+  await at.server.addUser('orders-app');
+  const login = await at.server.call('POST', '/nacos/v1/auth/login', { username: 'orders-app', password: PASSWORD });
+  const { accessToken } = JSON.parse(login.text);
+  await at.server.register('orders', '127.0.0.1', {
+    ephemeral: true,
+    metadata: '{"preserved.heart.beat.timeout":"120000","preserved.ip.delete.timeout":"120000"}',
+  });
+  const md5 = createHash('md5').update('size: 1').digest('hex');
+  const listening = { 'Listening-Configs': `orders.yaml\u0002${GROUP}\u0002${md5}\u0001` };
+  const poll = at.server.call('POST', '/nacos/v1/cs/configs/listener', listening, {
+    'Long-Pulling-Timeout': '120000',
+    accessToken,
+  });
+
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/orders.yaml/readers`);
+  const listener = page.getByRole('rowheader', { name: /^127\.0\.0\.1 / });
+  await listener.getByText('logged in as orders-app').waitFor();
+  await listener.getByText(`Provides public/${GROUP}/orders`).waitFor();
+  await shoot(page, 'listener-identity');
+  await at.server.publish('orders.yaml', 'size: 2');
+  await poll;
   assert.deepEqual(wrong, []);
 });

@@ -61,7 +61,8 @@ test('a new namespace begins with the configs of another', async () => {
   await page.getByRole('button', { name: 'New namespace' }).click();
   await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('Copy');
   await page.getByLabel('Clone configs from').selectOption('public');
-  await confirm(page, 'Create');
+  await page.getByRole('button', { name: 'Create and review configs…' }).click();
+  await confirm(page, 'Clone');
   const { namespace } = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).find(
     one => one.namespaceShowName === 'Copy',
   );
@@ -92,8 +93,8 @@ test('namespace settings are editable on a phone, and read-only for a reader', a
   await dialog.getByText(/^Not enough approvers: this rule requires 3 users/).waitFor();
   await looksGood(page, 'rule-phone');
   await dialog.getByLabel('Required approvals').selectOption('1');
-  await dialog.getByRole('button', { name: 'Require approval for these too' }).click();
-  await dialog.getByRole('button', { name: 'Require approval for these too' }).waitFor({ state: 'detached' });
+  await dialog.getByRole('button', { name: 'Require approval for the AI registry too' }).click();
+  await dialog.getByRole('button', { name: 'Require approval for the AI registry too' }).waitFor({ state: 'detached' });
   await confirm(page, 'Save');
   const { colour, mayDiffer, syntax, rules } = await settingsOf('prod');
   assert.deepEqual([colour, mayDiffer, syntax.mode, rules.length], ['red', ['db.url'], 'refuse', 9]);
@@ -109,6 +110,7 @@ test('namespace settings are editable on a phone, and read-only for a reader', a
     .getByRole('link', { name: 'Production' })
     .click();
   for (const text of ['All configs: 1 approval', 'Reject', 'db.url']) await reader.page.getByText(text).waitFor();
+  await reader.page.getByText(/^Metadata that Dubbo writes: dubbo\//).waitFor();
   assert.deepEqual(await reader.page.getByRole('main').getByRole('button').allInnerTexts(), []);
   await go(reader.page, 'namespaces/id/public');
   await reader.page.getByText('Namespace not found').waitFor();

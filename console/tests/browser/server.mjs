@@ -111,17 +111,21 @@ class Node {
     return { status: response.status, text: await response.text() };
   }
 
-  /** What the API answers to the administrator. */
-  async ask(method, path, params = {}) {
+  async adminToken() {
     this.token ??= JSON.parse(
       (await this.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text,
     ).accessToken;
+    return this.token;
+  }
+
+  /** What the API answers to the administrator. */
+  async ask(method, path, params = {}) {
     const isRuled = UNDER_RULE && method !== 'GET' && /\/(cs|ai)\//.test(path);
     const { status, text } = await this.call(
       method,
       path,
       isRuled ? { emergencyReason: 'set-up', ...params } : params,
-      { accessToken: this.token },
+      { accessToken: await this.adminToken() },
     );
     assert.equal(status, 200, `${method} ${path}: ${text}`);
     const told = JSON.parse(text);
@@ -129,6 +133,18 @@ class Node {
     if (UNDER_RULE && method === 'POST' && /\/namespaces?$/.test(path))
       await this.guard(params.customNamespaceId ?? params.namespaceId);
     return told.data;
+  }
+
+  /** As `ask`, for a POST with a JSON body. */
+  async askJson(path, body) {
+    const response = await fetch(`${this.address}${path}`, {
+      method: 'POST',
+      headers: { accessToken: await this.adminToken(), 'Content-Type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+    const text = await response.text();
+    assert.equal(response.status, 200, `POST ${path}: ${text}`);
+    return JSON.parse(text).data;
   }
 
   /** One other must approve every change in this namespace. */

@@ -14,6 +14,9 @@ export const configs: Record<string, string> = {
   'Deleted {{count}} configs. You can restore them under “Deleted configs”.':
     'Deleted 1 config. You can restore it under “Deleted configs”.',
   'Promoted {{count}} configs to {{place}}.': 'Promoted 1 config to {{place}}.',
+  '{{count}} configs are held back': '1 config is held back',
+  '{{count}} configs were held back.': '1 config was held back.',
+  'Approvals must come from these roles: {{roles}}': 'Approvals must come from the role {{roles}}.',
   '{{count}} listeners': '1 listener',
   '{{count}} masked values changed.': '1 masked value changed.',
   '{{count}} approvals': '1 approval',

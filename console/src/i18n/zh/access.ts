@@ -233,4 +233,7 @@ export const access: Record<string, string> = {
   'The user is locked, or its LDAP account is deleted or disabled.': '该用户已被锁定，或其 LDAP 账号已被删除或禁用。',
   'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.':
     '如果该 SSO 或 LDAP 账号再次登录，会重新创建用户，并授予其用户组对应的角色。如需阻止该账号登录，请改为锁定用户。',
+  'Publishes rejected by an approval rule': '被审批规则拒绝的发布',
+  'These clients tried to publish without approval in the last 24 hours. Let them propose their changes, or narrow the rule on the namespace page.':
+    '这些客户端在过去 24 小时内尝试未经审批直接发布。请让它们改为提交变更申请，或在命名空间页面缩小规则的范围。',
 };

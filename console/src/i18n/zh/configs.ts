@@ -320,11 +320,8 @@ export const configs: Record<string, string> = {
   'Start gray release ({{percent}}%)…': '开始灰度（{{percent}}%）…',
   'Exact tag': '完整标签',
   'Find by client IP': '按 IP 查询监听',
-  'Skipped, because the name is taken or the source was deleted: {{names}}':
-    '名称已存在或源配置已删除，已跳过：{{names}}',
   'New Data ID': '新的 Data ID',
   'Same as the source': '与源配置相同',
-  'Choose another name': '修改名称',
   'New group': '新的分组',
   'Several selected configs would become {{name}}. Select only one of them.':
     '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
@@ -362,8 +359,7 @@ export const configs: Record<string, string> = {
   'Continue, although shared addresses make this reach {{reachedClients}} of {{clients}} clients. Labels can select fewer.':
     '由于客户端共用地址，将覆盖 {{clients}} 个客户端中的 {{reachedClients}} 个，仍然继续。按标签灰度可以缩小范围。',
   'Review the change…': '查看修改…',
-  '{{to}} has no value for these environment-specific keys, so they are left out. Add them there:':
-    '{{to}} 中没有以下环境专属配置项的值，因此不会发布它们，请在该环境中添加：',
-  'The clones get the values of the source for these environment-specific keys: {{keys}}':
-    '克隆的配置中，以下环境专属配置项将使用源配置的值：{{keys}}',
+  'logged in as {{user}}': '登录用户 {{user}}',
+  'Provides {{names}}': '提供服务 {{names}}',
+  'The services of the listeners are unavailable.': '无法获取监听者提供的服务。',
 };

@@ -14,10 +14,6 @@ export const namespaces: Record<string, string> = {
   '{{count}} configs are identical in all selected namespaces.': '{{count}} 个配置在各处都相同。',
   'Clear selection': '取消选择',
   'Promote {{count}} configs from {{from}} to {{to}}?': '将 {{from}} 的 {{count}} 个配置发布到 {{to}}？',
-  'These keys are environment-specific, but new configs and list items get the values from {{from}}:':
-    '以下配置项为环境专属，但新建的配置和列表项会沿用 {{from}} 的值：',
-  'These configs are skipped because their environment-specific keys cannot be preserved:':
-    '以下配置无法保留环境专属配置项，因此不会发布：',
   'Publish anyway, with the values from {{from}}': '仍然发布，并使用 {{from}} 的值',
   '{{count}} configs are unchanged and will be skipped.': '{{count}} 个配置不会有变化，已跳过。',
   'Also copy description, tags and application': '同时复制描述、标签和应用',
@@ -41,9 +37,6 @@ export const namespaces: Record<string, string> = {
   'Namespace not found': '命名空间不存在',
   'It does not exist, or you do not have access to it.': '它不存在，或者你无权访问。',
   'Could not load the approval rules and syntax checks.': '无法加载审批规则和语法检查设置。',
-  'Retry cloning': '重新克隆',
-  'The namespace was created, but some configs were not cloned.': '命名空间已创建，但部分配置未能克隆。',
-  'Not cloned: {{count}}. {{name}}: {{reason}}': '{{count}} 个未克隆。{{name}}：{{reason}}',
   Contents: '包含的资源',
   'Namespace ID': '命名空间 ID',
   'MCP servers, agents, prompts and skills: {{count}}': '其中的 MCP 服务、智能体、提示词和技能：{{count}} 个',
@@ -104,9 +97,7 @@ export const namespaces: Record<string, string> = {
   'Open users and roles': '打开用户和角色',
   'No approval required': '无需审批的内容',
   'Configs that match no rule': '规则未涉及的配置',
-  'AI entries in groups {{groups}}': '分组 {{groups}} 中的 AI 条目',
-  'Require approval for these too': '一并纳入审批',
-  'Group “mapping” (written automatically by Dubbo)': '分组 mapping，Dubbo 应用会自动写入该分组',
+  'Require approval for the AI registry too': '对 AI 注册中心也要求审批',
   'Relax rule…': '放宽规则…',
   'Relax the rule for {{name}}?': '放宽 {{name}} 的审批规则？',
   'Relaxed the rule for {{name}}.': '已放宽 {{name}} 的审批规则。',
@@ -130,4 +121,15 @@ export const namespaces: Record<string, string> = {
   'These environment-specific keys match nothing here:': '以下环境专属配置项在这些配置中没有匹配项：',
   'List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.':
     '列表项按 id 或 name 匹配。请为所有列表项标记该键，例如 routes[*].uri。',
+  'Service mappings that Dubbo writes': 'Dubbo 写入的服务映射',
+  'Metadata that Dubbo writes': 'Dubbo 写入的元数据',
+  'MCP servers and agents': 'MCP 服务和智能体',
+  'Prompts and skills': '提示词和技能',
+  'Approver role': '审批人角色',
+  'any role': '任意角色',
+  '{{approvals}} from the role {{role}}': '{{approvals}}，限角色 {{role}}',
+  'Without an approver role, every user with write access can approve, including the accounts of applications. Assign a role to your reviewers, and name it in the rule.':
+    '未指定审批人角色时，任何有写权限的用户都可以审批，包括应用的账号。请为审批人分配一个角色，并在规则中指定该角色。',
+  'Not enough approvers. Users with the role {{role}} and write access required, besides the author: {{needed}}.':
+    '人数不足：除申请人外，需要 {{needed}} 个拥有角色 {{role}} 和写权限的用户。',
 };

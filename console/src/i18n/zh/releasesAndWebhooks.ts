@@ -231,8 +231,6 @@ export const changes: Record<string, string> = {
   '{{user}} commented': '{{user}} 评论',
   'Content or schedule updated': '内容或时间被修改',
   '{{user}} proposed it': '{{user}} 提交申请',
-  'This approval no longer counts, because the account is locked or deleted, or has lost its write permission.':
-    '该账号已被锁定、删除或失去写权限，此次批准不再有效。',
   '{{user}} approved it': '{{user}} 批准',
   Timeline: '时间线',
   'Existing approvals are reset.': '此申请须重新审批。',
@@ -277,4 +275,7 @@ export const changes: Record<string, string> = {
     '以下配置在此期间已被删除，将被重新创建：{{names}}',
   'Keep the published values of the attributes that differ: {{names}}': '对以下不一致的属性保留已发布的值：{{names}}',
   'Only the first {{count}} configs can be edited here.': '此处只能编辑前 {{count}} 个配置。',
+  'Approvals must come from these roles: {{roles}}': '审批人必须拥有以下角色：{{roles}}',
+  'This approval no longer counts, because the account is locked or deleted, or has lost its write permission or its approver role.':
+    '该账号已被锁定、删除，或已失去写权限或审批人角色，此次批准不再有效。',
 };

@@ -84,7 +84,8 @@ export const ATTRIBUTES = [
  */
 const SENT_ATTRIBUTES = [...ATTRIBUTES, 'secretVersions'];
 
-function versionOf(content: string, attributes: Attributes, gray: GrayKey | undefined): Version {
+/** Fields that are no attributes are dropped. */
+export function versionOf(content: string, attributes: Attributes, gray?: GrayKey): Version {
   const rule = gray && ruleOf(gray);
   const all: Attributes = {
     ...attributes,

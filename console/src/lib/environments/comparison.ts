@@ -31,7 +31,7 @@ export const ENVIRONMENTS_MAX = 12;
 export type Cell = Schemas['EnvironmentCell'];
 
 /** A config in each of the namespaces; `null` where it is missing, or the user may not read it. */
-export type Row = Pick<Schemas['EnvironmentRow'], 'groupName' | 'dataId' | 'cells'>;
+export type Row = Pick<Schemas['EnvironmentRow'], 'groupName' | 'dataId' | 'cells' | 'environmentKeys'>;
 
 export type Found = Schemas['EnvironmentComparison'];
 

@@ -1,4 +1,4 @@
-// Texts of configs as keys with values, so that two environments are compared by what applications read.
+// Texts of configs as keys with values, so that the comparison can show the values side by side.
 
 import { parse as parseToml } from 'smol-toml';
 import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments } from 'yaml';
@@ -25,16 +25,10 @@ const BY_ENDING: Partial<Record<string, string>> = {
 export const formatOf = (type: string | null, dataId: string): string =>
   type && type !== 'text' && type !== 'unset' ? type : (BY_ENDING[dataId.split('.').at(-1)!.toLowerCase()] ?? 'text');
 
-export interface Entry {
-  value: string;
-  /** The value as it is written. Parsers disagree on what `010` and `"010"` mean, so only equal text is an equal value. */
-  source: string;
-}
+type AddKey = (name: string, value: string) => void;
 
 /** The key for a name in a document, counted from 0. */
-export const keyIn = (document: number, name: string): string => (document > 0 ? `${name} (${document + 1})` : name);
-
-export const documentOf = (key: string): number => Number(/ \((\d+)\)$/.exec(key)?.[1] ?? 1) - 1;
+const keyIn = (document: number, name: string): string => (document > 0 ? `${name} (${document + 1})` : name);
 
 const shown = (value: unknown): string =>
   typeof value === 'string'
@@ -45,22 +39,22 @@ const shown = (value: unknown): string =>
         ? String(value)
         : JSON.stringify(value);
 
-function flattenToml(value: unknown, name: string, add: (name: string, entry: Entry) => void): void {
+function flattenToml(value: unknown, name: string, add: AddKey): void {
   if (value === null || typeof value !== 'object' || value instanceof Date || Object.keys(value).length === 0) {
-    add(name, { value: shown(value), source: `${typeof value} ${shown(value)}` });
+    add(name, shown(value));
     return;
   }
   for (const [part, inner] of Object.entries(value))
     flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), add);
 }
 
-export const childName = (name: string, key: unknown): string =>
+const childName = (name: string, key: unknown): string =>
   (name ? `${name}.` : '') + String(isScalar(key) ? key.value : key);
 
 /** Aliases can multiply a small text. */
 const NODES_MAX = 200_000;
 
-function flattenYaml(text: string, document: Document, add: (name: string, entry: Entry) => void): void {
+function flattenYaml(text: string, document: Document, add: AddKey): void {
   let count = 0;
   const resolved = (node: unknown): unknown => {
     count += isAlias(node) ? 100 : 1;
@@ -90,23 +84,21 @@ function flattenYaml(text: string, document: Document, add: (name: string, entry
       // This parser ends a block with a line break even if the text has none. SnakeYAML does not.
       const value =
         /^[|>]/.test(raw) && !/\n *$/.test(raw) ? String(node.source).replace(/\n$/, '') : String(node.source);
-      // The indentation of a value with several lines depends on its place.
-      if (name || raw) add(name, { value, source: (node.tag ?? '') + (raw.includes('\n') ? raw[0] + value : raw) });
+      if (name || raw) add(name, value);
     } else if (name) {
-      const value = isMap(node) ? '{}' : isSeq(node) ? '[]' : '';
-      add(name, { value, source: value });
+      add(name, isMap(node) ? '{}' : isSeq(node) ? '[]' : '');
     }
   };
   walk(document.contents, '');
 }
 
 /** JSON uses this parser too, because it reports positions. It converts no scalar. */
-export const documentsOf = (text: string): Document[] => [
+const documentsOf = (text: string): Document[] => [
   ...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, schema: 'failsafe' }),
 ];
 
 /** A line of properties with those that continue it. Comments and empty lines have no key. */
-export interface Property {
+interface Property {
   text: string;
   key?: string;
   /** The text before the value. */
@@ -123,7 +115,7 @@ export const unescapeProperty = (text: string): string =>
 
 const HEAD = /^[ \t]*((?:\\.|[^\s\\:=])+)[ \t]*[=:]?[ \t]*/;
 
-export function propertiesOf(text: string): Property[] {
+function propertiesOf(text: string): Property[] {
   const all: Property[] = [];
   let [goesOn, document] = [false, 0];
   for (const line of text.split('\n')) {
@@ -138,37 +130,31 @@ export function propertiesOf(text: string): Property[] {
 }
 
 /** `null`: the text has no keys, or cannot be read. */
-export function entriesOf(type: string, text: string): Map<string, Entry> | null {
+export function keysOf(type: string, text: string): Keys | null {
   // For Java, but not for these parsers, a carriage return alone ends a line.
   if (text.length > CHARACTERS_MAX || /\r[^\n]/.test(text)) return null;
-  const entries = new Map<string, Entry>();
-  const add = (key: string, entry: Entry): void => {
+  const entries: Keys = new Map();
+  const add: AddKey = (key, value) => {
     // `"a.b"` and `a: {b}` have the same key.
     if (entries.has(key)) throw new Error('ambiguous key');
-    entries.set(key, entry);
+    entries.set(key, value);
   };
   try {
     if (type === 'properties') {
       for (const { text: line, key, head = '' } of propertiesOf(text)) {
         const source = line.slice(head.length).replace(/\r$/gm, '');
-        if (key !== undefined) entries.set(key, { value: source.replace(/\\\n[ \t]*/g, ''), source });
+        if (key !== undefined) entries.set(key, source.replace(/\\\n[ \t]*/g, ''));
       }
     } else if (type === 'toml') flattenToml(parseToml(text, { integersAsBigInt: true }), '', add);
     else if (type === 'yaml' || type === 'json') {
       const documents = documentsOf(text);
       if (documents.length === 0 || documents.some(one => one.errors.length > 0)) return null;
-      documents.forEach((one, at) => flattenYaml(text, one, (name, entry) => add(keyIn(at, name), entry)));
+      documents.forEach((one, at) => flattenYaml(text, one, (name, value) => add(keyIn(at, name), value)));
     } else return null;
     return entries.has('') ? null : entries;
   } catch {
     return null;
   }
-}
-
-/** `null`: the text has no keys, or cannot be read. */
-export function keysOf(type: string, text: string): Keys | null {
-  const entries = entriesOf(type, text);
-  return entries && new Map([...entries].map(([key, { value }]) => [key, value]));
 }
 
 /** Keys whose values are not the same in all texts, in the order of the texts. Texts that do not exist are left out. */

@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest';
-import { AI_RULE_GROUPS, linesOf, relaxesRules, rulesOf } from './approvalRules';
+import { AI_RULE_GROUPS, areSameRules, linesOf, rulesOf } from './approvalRules';
 
-const rule = (groupName: string, approvals: number, dataId = '') => ({ groupName, dataId, approvals });
+const rule = (groupName: string, approvals: number, dataId = '', approverRole = '') => ({
+  groupName,
+  dataId,
+  approvals,
+  approverRole,
+});
 
 test('AI group rules collapse into one row and survive a round trip', () => {
   const whole = [rule('', 2), rule('shop', 1, '*.yaml'), ...AI_RULE_GROUPS.map(group => rule(group, 1))];
@@ -10,9 +15,16 @@ test('AI group rules collapse into one row and survive a round trip', () => {
     expect(rulesOf(linesOf(rules))).toEqual(rules);
 });
 
-test('removing, narrowing or weakening a rule lowers it', () => {
-  const lowered = [[], [rule('', 1)], [rule('shop', 2)], [rule('', 2), rule('shop', 1)], [rule('', 3)]].map(wanted =>
-    relaxesRules([rule('', 2)], wanted),
-  );
-  expect(lowered).toEqual([true, true, true, false, false]);
+test('AI group rules collapse only if they name the same role', () => {
+  const reviewed = AI_RULE_GROUPS.map(group => rule(group, 1, '', 'reviewers'));
+  expect(linesOf(reviewed)).toEqual([{ ...rule('', 1, '', 'reviewers'), isAi: true }]);
+  const mixed = reviewed.with(0, rule(AI_RULE_GROUPS[0]!, 1));
+  expect(rulesOf(linesOf(mixed))).toEqual(mixed);
+});
+
+test('rules are the same in any order, but not with another role or count', () => {
+  const stored = [{ groupName: '', dataId: '', approvals: 2 }, rule('shop', 1, '', 'dba')];
+  expect(areSameRules(stored, [rule('shop', 1, '', 'dba'), rule('', 2)])).toBe(true);
+  expect(areSameRules(stored, [rule('', 2), rule('shop', 1)])).toBe(false);
+  expect(areSameRules(stored, [rule('', 1), rule('shop', 1, '', 'dba')])).toBe(false);
 });

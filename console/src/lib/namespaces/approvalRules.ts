@@ -23,29 +23,35 @@ export interface Line extends Rule {
   isAi?: boolean;
 }
 
+/** The role that approvers need; empty if write permission is enough. */
+export const roleOf = (rule: Rule): string => rule.approverRole?.trim() ?? '';
+
 const isOfAi = (rule: Rule): boolean => rule.dataId === '' && AI_RULE_GROUPS.includes(rule.groupName);
 
 export function linesOf(rules: readonly Rule[]): Line[] {
   const own = rules
     .filter(one => one.approvals > 0)
-    .map(({ groupName, dataId, approvals }) => ({ groupName, dataId, approvals }));
+    .map(({ groupName, dataId, approvals, approverRole }) => ({ groupName, dataId, approvals, approverRole }));
   const ofAi = own.filter(isOfAi);
   const isWhole =
     AI_RULE_GROUPS.every(group => ofAi.some(one => one.groupName === group)) &&
-    ofAi.every(one => one.approvals === ofAi[0]!.approvals);
-  return isWhole
-    ? [...own.filter(one => !isOfAi(one)), { groupName: '', dataId: '', approvals: ofAi[0]!.approvals, isAi: true }]
-    : own;
+    ofAi.every(one => one.approvals === ofAi[0]!.approvals && roleOf(one) === roleOf(ofAi[0]!));
+  return isWhole ? [...own.filter(one => !isOfAi(one)), { ...ofAi[0]!, groupName: '', isAi: true }] : own;
 }
 
-/** If two lines cover the same configs, the stricter one applies. */
+/**
+ * If two lines cover the same configs, the stricter one applies. The role is always sent, because the server keeps the stored one
+ * otherwise.
+ */
 export function rulesOf(lines: readonly Line[]): Rule[] {
   const rules = new Map<string, Rule>();
-  for (const { groupName, dataId, approvals, isAi } of lines) {
-    for (const group of isAi ? AI_RULE_GROUPS : [groupName.trim()]) {
-      const key = JSON.stringify([group, dataId.trim()]);
-      if (approvals > (rules.get(key)?.approvals ?? 0))
-        rules.set(key, { groupName: group, dataId: dataId.trim(), approvals });
+  for (const line of lines) {
+    const { approvals } = line;
+    const dataId = line.dataId.trim();
+    const approverRole = roleOf(line);
+    for (const groupName of line.isAi ? AI_RULE_GROUPS : [line.groupName.trim()]) {
+      const key = JSON.stringify([groupName, dataId, approverRole]);
+      if (approvals > (rules.get(key)?.approvals ?? 0)) rules.set(key, { groupName, dataId, approvals, approverRole });
     }
   }
   return [...rules.values()];
@@ -56,25 +62,24 @@ export const strictest = (rules: readonly Rule[]): number => Math.max(0, ...rule
 export const isForAll = ({ groupName, dataId, isAi }: Line): boolean =>
   !isAi && /^\**$/.test(groupName.trim() + dataId.trim());
 
-/** Whether any current rule is removed or relaxed, which requires approval. Mirrors the server's check. */
-export const relaxesRules = (present: readonly Rule[], wanted: readonly Rule[]): boolean =>
-  present.some(
-    one =>
-      one.approvals > 0 &&
-      !wanted.some(
-        other => other.groupName === one.groupName && other.dataId === one.dataId && other.approvals >= one.approvals,
-      ),
-  );
+const fingerprintOf = (rules: readonly Rule[]): string =>
+  rulesOf(rules)
+    .map(rule => JSON.stringify(rule))
+    .sort()
+    .join();
 
-/** A preview of the effects of approval rules. Only available to administrators. */
+export const areSameRules = (one: readonly Rule[], other: readonly Rule[]): boolean =>
+  fingerprintOf(one) === fingerprintOf(other);
+
+/** A preview of the effects of approval rules. Most of it is only available to administrators. */
 export type RulesPreview = Required<Schemas['ApprovalRulesView']>;
 
 /** Previews the given rules, or else the present ones. The lists are empty unless the user is an administrator. */
 export async function fetchRulesPreview(namespaceId: string, rules?: readonly Rule[]): Promise<RulesPreview> {
   const view = await get(APPROVALS, { namespaceId, rules: rules && JSON.stringify(rules) });
   const { administrators = [], approvers = [], leftOpen = [], unmatchedRules = [] } = view;
-  const { warnings = [], coverageWarnings = [] } = view;
-  return { ...view, administrators, approvers, leftOpen, unmatchedRules, warnings, coverageWarnings };
+  const { warnings = [], coverageWarnings = [], emergencyUsers = [] } = view;
+  return { ...view, administrators, approvers, leftOpen, unmatchedRules, warnings, coverageWarnings, emergencyUsers };
 }
 
 /** The eligible approvers for a line. `rules` are the previewed rules. */

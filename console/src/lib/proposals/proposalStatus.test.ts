@@ -38,20 +38,23 @@ const proposal = (changes: Partial<Proposal>): Proposal => ({
     isApproved: false,
     isOutdated: false,
     canPublish: true,
+    canApprove: true,
+    approverRoles: [],
   },
   ...changes,
 });
 
 test('a proposal needs attention from users who can take the next step', () => {
   const waits = (changes: Partial<Proposal>): string[] =>
-    ['ann', 'bob'].filter(user => waitsFor(proposal(changes), user));
+    ['ann', 'bob'].filter(user => waitsFor(proposal({ canApprove: user !== 'ann', ...changes }), user));
   expect(waits({})).toEqual(['bob']);
   expect(waits({ approvals: ['bob'], needed: 2 })).toEqual([]);
   expect(waits({ approvals: ['bob'], isApproved: true })).toEqual(['ann', 'bob']);
   expect(waits({ isApproved: true, schedule: { atMs: 1, user: 'ann', isGuarded: true } })).toEqual([]);
   expect(waits({ isOutdated: true })).toEqual(['ann']);
   expect(waits({ error: 'the time was missed' })).toEqual(['ann', 'bob']);
-  expect(waits({ canPublish: false })).toEqual([]);
+  expect(waits({ canApprove: false })).toEqual([]);
+  expect(waits({ canPublish: false, isApproved: true })).toEqual([]);
   expect(waits({ phase: 'published', isApproved: true })).toEqual([]);
 });
 

@@ -31,12 +31,9 @@ export const isEmergencyPublished = (one: Proposal): boolean =>
   (one.phase === 'rejected' || one.phase === 'withdrawn') &&
   closingComment(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
 
+/** Whether the server would accept this user's approval, and does not have it yet. */
 export const canApprove = (one: Proposal, user: string | null): boolean =>
-  one.phase === 'open' &&
-  one.canPublish &&
-  user !== null &&
-  !one.editors.includes(user) &&
-  !one.approvals.includes(user);
+  one.phase === 'open' && one.canApprove && user !== null && !one.approvals.includes(user);
 
 /** Whether the next step is up to this user. */
 export function waitsFor(one: Proposal, user: string | null): boolean {

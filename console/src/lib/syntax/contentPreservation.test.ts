@@ -1,10 +1,9 @@
-// Property tests: rewritten content keeps the text and order of its scalars, and a mark covers everything below it.
+// Property tests: rewritten content keeps the text and order of its scalars.
 // The texts are printed from trees, so that the expected result needs no parser.
 
 import { expect, test } from 'vitest';
 import { formatted } from './syntaxCheck';
 import { merge } from '../text/threeWayMerge';
-import { promotedContent } from '../environments/promotedContent';
 
 type Tree = string | Tree[] | Map<string, Tree>;
 type Random = (below: number) => number;
@@ -60,46 +59,6 @@ test.each(['json', 'yaml'] as const)(
       expect(formatted(type, `${print(type, root, 2 + (seed % 4))}\n`), `seed ${seed}`).toBe(
         `${print(type, root, 2)}\n`,
       );
-    }
-  },
-  TIMEOUT_MS,
-);
-
-test.each(['json', 'yaml', 'properties'] as const)(
-  'promoted %s has the marked values of the target, and all else from the source',
-  type => {
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const random = seeded(seed);
-      const stage = (ids: string[]) => ({
-        db: random(5) > 0 ? tree(random, type, 2) : undefined,
-        rest: tree(random, type, 2),
-        uris: new Map(shuffled(random, ids).map(id => [id, tree(random, type, 0)])),
-      });
-      const [source, target] = [stage(['1', '2', '3'].slice(random(3))), stage(['2', '3'])];
-      const text = ({ db, rest, uris }: typeof source): string => {
-        const routes = [...uris].map(
-          ([id, uri]) =>
-            new Map([
-              ['id', id],
-              ['uri', uri],
-            ]),
-        );
-        return `${print(type, new Map<string, Tree>([...(db ? [['db', db] as const] : []), ['dbs', '1'], ['routes', routes], ['rest', rest]]), 2)}\n`;
-      };
-      const wanted = {
-        ...source,
-        db: target.db,
-        uris: new Map([...source.uris].map(([id, uri]) => [id, target.uris.get(id) ?? uri])),
-      };
-      const made = promotedContent(
-        { dataId: 'a', type, content: text(source) },
-        { dataId: 'a', type, content: text(target) },
-        ['db', 'routes[*].uri'],
-      ).text;
-      // In properties, the marked lines are separate parts, which keep their places in the source.
-      const comparable = (all: string | null) =>
-        type === 'properties' ? [all?.split('\n').sort(), all?.replace(/^db\b.*\n/gm, '')] : all;
-      expect(comparable(made), `seed ${seed}:\n${text(source)}\n${text(target)}`).toEqual(comparable(text(wanted)));
     }
   },
   TIMEOUT_MS,

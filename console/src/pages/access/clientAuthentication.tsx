@@ -4,6 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { ApiError, get, put } from '../../api/requests';
 import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
+import { joinList } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -35,7 +36,7 @@ function mergeDuplicates(rows: ObservedRequest[]): ObservedRequest[] {
   return [...all.values()];
 }
 
-/** The client authentication switch, and the clients that it rejects or would reject. */
+/** The client authentication switch, the clients that it rejects or would reject, and those that approval rules reject. */
 export function ClientAuthentication() {
   const { t } = useTranslation();
   const [isConfirming, setIsConfirming] = useState(false);
@@ -47,8 +48,9 @@ export function ClientAuthentication() {
         get('v3/console/rnacos/access/required'),
       ]);
       // A client that was rejected before authentication was disabled would be rejected again.
-      const requests = seen.requests.filter(row => row.refused || !state.required);
-      return { ...seen, ...state, requests: mergeDuplicates(requests) };
+      const requests = seen.requests.filter(row => !row.needsApproval && (row.refused || !state.required));
+      const unapproved = seen.requests.filter(row => row.needsApproval);
+      return { ...seen, ...state, requests: mergeDuplicates(requests), unapproved: mergeDuplicates(unapproved) };
     },
     refetchInterval: 10_000,
   });
@@ -94,37 +96,20 @@ export function ClientAuthentication() {
               />
             )
           ) : (
-            <table>
-              <Columns
-                names={[
-                  t('Address'),
-                  t('Application'),
-                  [t('Request'), 'no-phone'],
-                  [t('Reason'), 'no-phone'],
-                  [t('Count'), 'n'],
-                  [t('Last seen'), 'n'],
-                ]}
-              />
-              <tbody>
-                {found.requests.map(row => (
-                  <tr key={keyOf(row)} className="two">
-                    <th scope="row" className="mono">
-                      {row.address}
-                    </th>
-                    <td>
-                      {row.application === 'unknown' ? '–' : row.application || '–'}
-                      <span className="under">{row.client}</span>
-                    </td>
-                    <td className="mono no-phone second">{row.request}</td>
-                    <td className="no-phone second">{localizeMessage(row.reason)}</td>
-                    <td className="n">{row.count}</td>
-                    <td className="n">
-                      <Time ms={row.lastMs} />
-                    </td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
+            <RequestTable caption={t('Client authentication')} rows={found.requests} />
+          )}
+          {found.unapproved.length > 0 && (
+            <>
+              <div className="section">
+                <h2>{t('Publishes rejected by an approval rule')}</h2>
+              </div>
+              <p className="bar second">
+                {t(
+                  'These clients tried to publish without approval in the last 24 hours. Let them propose their changes, or narrow the rule on the namespace page.',
+                )}
+              </p>
+              <RequestTable caption={t('Publishes rejected by an approval rule')} rows={found.unapproved} />
+            </>
           )}
           {isConfirming && (
             <SwitchDialog
@@ -137,6 +122,44 @@ export function ClientAuthentication() {
         </>
       )}
     </Loaded>
+  );
+}
+
+function RequestTable({ caption, rows }: { caption: string; rows: ObservedRequest[] }) {
+  const { t } = useTranslation();
+  return (
+    <table>
+      <caption className="hidden">{caption}</caption>
+      <Columns
+        names={[
+          t('Address'),
+          t('Application'),
+          [t('Request'), 'no-phone'],
+          [t('Reason'), 'no-phone'],
+          [t('Count'), 'n'],
+          [t('Last seen'), 'n'],
+        ]}
+      />
+      <tbody>
+        {rows.map(row => (
+          <tr key={keyOf(row)} className="two">
+            <th scope="row" className="mono">
+              {row.address}
+            </th>
+            <td>
+              {row.application === 'unknown' ? '–' : row.application || '–'}
+              <span className="under">{joinList([row.user, row.client].filter(Boolean))}</span>
+            </td>
+            <td className="mono no-phone second">{row.request}</td>
+            <td className="no-phone second">{localizeMessage(row.reason)}</td>
+            <td className="n">{row.count}</td>
+            <td className="n">
+              <Time ms={row.lastMs} />
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
   );
 }
 

@@ -1,25 +1,24 @@
 // Choosing the environment-specific keys. The server keeps them for each namespace.
 
-import { useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { setEnvironmentKeys, useNamespaceSettings } from '../../lib/namespaces/settings';
 import { joinList } from '../../lib/common/punctuation';
 import { forgetKeysOfBrowser, keysOfBrowser } from '../../lib/environments/comparison';
-import { useRights, useSession } from '../../session';
+import { useRefresh, useRights, useSession } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 
 /** The environments whose keys this user may choose, and how to do that in all of them. */
 function useChoice(stages: string[]): [writable: string[], set: (keys: string[], may: boolean) => Promise<void>] {
   const rights = useRights();
-  const client = useQueryClient();
+  const refresh = useRefresh();
   const writable = stages.filter(id => rights.all('w', 'config', id));
   const set = async (keys: string[], may: boolean): Promise<void> => {
     try {
       for (const id of writable) await setEnvironmentKeys(id, keys, may);
     } finally {
-      await client.invalidateQueries({ queryKey: ['namespace settings'] });
+      await refresh();
     }
   };
   return [writable, set];

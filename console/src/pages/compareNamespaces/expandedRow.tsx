@@ -1,18 +1,21 @@
 // An expanded row: differing keys, promotion buttons and a preview.
 
 import { useQuery } from '@tanstack/react-query';
-import { type ReactNode, Suspense, useEffect, useMemo, useRef } from 'react';
+import { type ReactNode, Suspense, useEffect, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
-import { promotedContent } from '../../lib/environments/promotedContent';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
+import { punct } from '../../lib/common/punctuation';
+import { type PlanItem, fetchPlan, isHeldBack } from '../../lib/environments/promotionPlan';
 import { withReturnsMarked } from '../../lib/text/invisibleChars';
 import { type Keys, formatOf } from '../../lib/environments/keyValueParsing';
-import { useNamespaceSettings } from '../../lib/namespaces/settings';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import { type Row, canPromote } from '../../lib/environments/comparison';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { bothOf } from './promoteDialog';
+import { HoldReason } from '../promotion/heldBack';
+import { KeyList } from '../promotion/keyList';
 import { ByKey } from './differingKeys';
 
 const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
@@ -64,55 +67,87 @@ export function ExpandedRow({ row, stages, from, to, keys, differing, onPromote 
           </div>
         )}
       </div>
-      <Texts row={row} {...(ways[0] ?? { from: only, to: only })} />
+      <Suspense fallback={<div className="editor" />}>
+        {ways[0] ? <PromotionPreview row={row} {...ways[0]} /> : <Content row={row} namespaceId={only} />}
+      </Suspense>
     </div>
   );
 }
 
-/** Previews a promotion. If source and target are equal, shows the content. */
-function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
+/** The content of a config that cannot be promoted anywhere. */
+function Content({ row: { groupName, dataId, cells }, namespaceId }: { row: Row; namespaceId: string }) {
+  const { t } = useTranslation();
+  const query = useQuery({
+    queryKey: ['compared content', namespaceId, groupName, dataId, cells.map(one => one?.md5)],
+    queryFn: () => get('v3/console/cs/config', { namespaceId, groupName, dataId }),
+  });
+  return (
+    <Loaded query={query}>
+      {config => (
+        <InView>
+          <Editor
+            key={config?.md5}
+            text={config?.content ?? ''}
+            type={formatOf(config?.type ?? null, dataId)}
+            label={t('Content of {{name}}', { name: dataId })}
+          />
+        </InView>
+      )}
+    </Loaded>
+  );
+}
+
+/** The plan for one config. If it is held back, `confirmed` is the plan after all its keys are confirmed. */
+async function fetchPreview(source: ConfigName, to: string, signal: AbortSignal) {
+  const planFor = async (confirmedKeys: string[]): Promise<PlanItem> =>
+    (await fetchPlan({ targetNamespaceId: to, configs: [{ ...source, confirmedKeys }] }, signal)).items[0]!;
+  const item = await planFor([]);
+  return { item, confirmed: item.action === 'hold' ? await planFor(['*']) : item };
+}
+
+function PromotionPreview({ row: { groupName, dataId, cells }, from, to }: { row: Row; from: string; to: string }) {
   const { t } = useTranslation();
   const place = useNamespaceName();
-  const settings = useNamespaceSettings();
-  const [ofSource, ofTarget] = [settings(from).mayDiffer, settings(to).mayDiffer];
-  const { groupName, dataId, cells } = row;
   const query = useQuery({
-    queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)],
-    queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to),
+    queryKey: ['promotion preview', groupName, dataId, from, to, cells.map(one => one?.md5)],
+    queryFn: ({ signal }) => fetchPreview({ namespaceId: from, groupName, dataId }, to, signal),
   });
-  const { source, target } = query.data ?? {};
-  const after = useMemo(
-    () => source && (promotedContent(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content),
-    [source, target, ofSource, ofTarget],
-  );
-  const type = formatOf(source?.type ?? null, dataId);
   const facts = { place: place(to), from: place(from) };
   return (
     <Loaded query={query}>
-      {() => (
-        <Suspense fallback={<div className="editor" />}>
-          <InView>
-            {from === to ? (
-              <Editor
-                key={source?.md5}
-                text={after ?? ''}
-                type={type}
-                label={t('Content of {{name}}', { name: dataId })}
-              />
-            ) : after === target?.content ? (
-              <p className="bar second">
-                {t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}
-              </p>
-            ) : (
-              <Diff
-                before={withReturnsMarked(target?.content ?? '')}
-                after={withReturnsMarked(after ?? '')}
-                type={type}
-                labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]}
-              />
-            )}
-          </InView>
-        </Suspense>
+      {({ item, confirmed: { action, before, change } }) => (
+        <InView>
+          {isHeldBack(item) && (
+            <p className="bar warn">
+              <span>
+                <b>{t('Held back')}</b>
+                {punct(': ')}
+                <HoldReason item={item} to={to} /> <KeyList keys={item.heldKeys} />
+              </span>
+            </p>
+          )}
+          {item.reason === 'ai-entry' && (
+            <p className="bar second">{t('This config stores an MCP server or an agent, so promotion skips it.')}</p>
+          )}
+          {action === 'unchanged' && (
+            <p className="bar second">
+              {t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}
+            </p>
+          )}
+          {change && (
+            <Diff
+              before={withReturnsMarked(before?.content ?? '')}
+              after={withReturnsMarked(change.content)}
+              type={formatOf(change.type, dataId)}
+              labels={[
+                t('{{place}} now', facts),
+                item.action === 'hold'
+                  ? t('{{place}} with the values from {{from}}', facts)
+                  : t('{{place}} after promotion from {{from}}', facts),
+              ]}
+            />
+          )}
+        </InView>
       )}
     </Loaded>
   );

@@ -4,8 +4,6 @@ import { useMemo } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { differingKeys, formatOf, keysOf } from '../../lib/environments/keyValueParsing';
-import { isEnvironmentKey } from '../../lib/environments/environmentKeys';
-import { useNamespaceSettings } from '../../lib/namespaces/settings';
 import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { type Row, canPromote, nameOf } from '../../lib/environments/comparison';
@@ -84,7 +82,6 @@ function OneConfig({
 }: Props & { row: Row; isPromotable: boolean }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
-  const settings = useNamespaceSettings();
   const rights = useRights();
   const name = nameOf(row);
   const isShown = filter('show') === name;
@@ -99,15 +96,8 @@ function OneConfig({
     return row.cells.every((cell, at) => cell === null || all[at]) ? all : null;
   }, [row, differs]);
   const differing = keys ? differingKeys(keys) : [];
-  // A key differs as expected if the namespaces in which it may not differ agree.
-  const open = differing.filter(
-    key =>
-      new Set(
-        keys!.flatMap((one, at) =>
-          one && !isEnvironmentKey(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : [],
-        ),
-      ).size > 1,
-  );
+  const expected = new Set(row.environmentKeys);
+  const open = differing.filter(key => !expected.has(key));
   return (
     <>
       <tr>
@@ -163,12 +153,13 @@ function OneConfig({
             </span>
           ))}{' '}
           {open.length > NAMED && t('and {{count}} more', { count: open.length - NAMED })}
-          {differing.length > open.length && (
-            <span className="under">
-              {t('{{count}} expected differences', { count: differing.length - open.length })}
-            </span>
+          {expected.size > 0 && (
+            <span className="under">{t('{{count}} expected differences', { count: expected.size })}</span>
           )}
-          {differs && differing.length === 0 && (keys ? t('only comments or formatting') : t('compared as plain text'))}
+          {differs &&
+            differing.length === 0 &&
+            expected.size === 0 &&
+            (keys ? t('only comments or formatting') : t('compared as plain text'))}
         </td>
       </tr>
       {isShown && (

@@ -4,14 +4,15 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../../api/configTypes';
-import { put } from '../../api/requests';
+import { get, put } from '../../api/requests';
 import { applicationNamed } from '../../lib/clients/processes';
 import { type Listener, type Listeners as Found, portOf, listenersOf } from '../../lib/configs/publishedVersions';
-import { punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
+import { revealed } from '../../lib/text/invisibleChars';
 import { useRefresh } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
-import { Empty, Loaded } from '../../ui/queryStates';
+import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { HealthBar } from '../../ui/healthBar';
 import { Time } from '../../ui/timestamp';
 import { useFilters } from '../../ui/urlFilters';
@@ -29,6 +30,17 @@ const SILENT_MS = 15_000;
 /** Up to this many listeners have a mark of their own. */
 const CELLS_MAX = 200;
 
+/** The server scans its registry to find the services of the listeners, so they are polled less often, ms. */
+const SERVICES_POLL_MS = 30_000;
+
+/** Long polls have no connection ID, and get the services of their address. */
+const clientKeyOf = (one: Listener): string => one.id || one.ip;
+
+async function fetchServicesByClient(name: ConfigName): Promise<Map<string, Listener['services']>> {
+  const { clients } = await get('v3/console/rnacos/configs/listeners', { ...name, withServices: true });
+  return new Map(clients.map(one => [clientKeyOf(one), one.services]));
+}
+
 /** Clients that listen, on all nodes, and whether they have the newest content. */
 export function Listeners({ name, published }: { name: ConfigName; published: Published }) {
   const { t } = useTranslation();
@@ -37,6 +49,16 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
     queryFn: () => listenersOf(name),
     refetchInterval: ({ state }) =>
       state.data && state.data.current < state.data.listening && state.data.listening <= MANY ? 1_000 : 3_000,
+  });
+  const services = useQuery({
+    queryKey: ['services of listeners', name],
+    queryFn: () => fetchServicesByClient(name),
+    enabled: Boolean(query.data?.listening),
+    refetchInterval: SERVICES_POLL_MS,
+  });
+  const withServices = (found: Found): Found => ({
+    ...found,
+    clients: found.clients.map(one => ({ ...one, services: services.data?.get(clientKeyOf(one)) })),
   });
   return (
     <Loaded
@@ -52,7 +74,12 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
         )
       }
     >
-      {found => <All name={name} published={published} found={found} atMs={query.dataUpdatedAt} />}
+      {found => (
+        <>
+          <All name={name} published={published} found={withServices(found)} atMs={query.dataUpdatedAt} />
+          {!query.error && <Missing query={services}>{t('The services of the listeners are unavailable.')}</Missing>}
+        </>
+      )}
     </Loaded>
   );
 }
@@ -164,10 +191,14 @@ function Who({ one }: { one: Listener }) {
   const { t } = useTranslation();
   // Several clients can have one address, and even one application. Their connections tell them apart.
   const connection = one.id ? t('connected from port {{port}}', { port: portOf(one) }) : t('HTTP long polling');
-  const facts = [applicationNamed(one.app), one.agent, connection].filter(Boolean).join(punct(', '));
+  const user = one.user && t('logged in as {{user}}', { user: revealed(one.user) });
+  const facts = [applicationNamed(one.app), user, one.agent, connection].filter(Boolean).join(punct(', '));
   return (
     <th scope="row" className="mono">
       <Link to={`/machines?first=configs&address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
+      {one.services && (
+        <span className="under">{t('Provides {{names}}', { names: revealed(joinList(one.services)) })}</span>
+      )}
       <span className="under">{facts}</span>
     </th>
   );

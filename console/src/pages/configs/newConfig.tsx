@@ -11,7 +11,7 @@ import { configPath } from '../../lib/navigation/paths';
 import { TYPES } from '../../lib/syntax/workerClient';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
-import { NamespaceField } from './importAndClone';
+import { NamespaceField } from './targetFields';
 
 interface NameProblem {
   field: 'groupName' | 'dataId';

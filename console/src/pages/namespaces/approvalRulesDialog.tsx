@@ -12,7 +12,7 @@ import {
   APPROVALS,
   type Line,
   linesOf,
-  relaxesRules,
+  roleOf,
   rulesOf,
   strictest,
   fetchRulesPreview,
@@ -23,6 +23,7 @@ import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
+import { NameSuggestions } from '../access/nameSuggestions';
 import {
   Approvers,
   Consequences,
@@ -32,6 +33,7 @@ import {
   useCovered,
   useRulesPreview,
 } from './approvalRulesSummary';
+import { Exemptions } from './approvalExemptions';
 
 interface Props {
   namespace: Namespace;
@@ -49,9 +51,17 @@ const presentOf = async (namespaceId: string) => {
 
 type Present = Awaited<ReturnType<typeof presentOf>>;
 
+/** A further rule starts with the role of the first, so that it does not let more users approve by accident. */
+const newLine = ([first]: Line[]): Line => ({
+  groupName: '',
+  dataId: '',
+  approvals: 1,
+  approverRole: first && roleOf(first),
+});
+
 const withAi = (lines: Line[]): Line[] => [
   ...lines,
-  { groupName: '', dataId: '', approvals: Math.max(1, strictest(lines)), isAi: true },
+  { ...newLine(lines), approvals: Math.max(1, strictest(lines)), isAi: true },
 ];
 
 export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
@@ -75,24 +85,13 @@ export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
   const asked = lowered ?? (begin === 'no rules' ? { present: query.data, wanted: [] } : null);
   if (asked) return <Lower namespace={namespace} {...asked} onClose={onClose} />;
   const lines = linesOf(query.data.rules);
-  const first =
-    begin === 'with AI' ? withAi(lines) : lines.length > 0 ? lines : [{ groupName: '', dataId: '', approvals: 1 }];
-  return (
-    <Rules
-      namespaceId={namespaceId}
-      title={title}
-      present={query.data.rules}
-      first={first}
-      onLower={setLowered}
-      onClose={onClose}
-    />
-  );
+  const first = begin === 'with AI' ? withAi(lines) : lines.length > 0 ? lines : [newLine([])];
+  return <Rules namespaceId={namespaceId} title={title} first={first} onLower={setLowered} onClose={onClose} />;
 }
 
 interface RulesProps {
   namespaceId: string;
   title: string;
-  present: Rule[];
   first: Line[];
   onLower: (lowered: { present: Present; wanted: Rule[] }) => void;
   onClose: () => void;
@@ -101,25 +100,25 @@ interface RulesProps {
 /** The server's limit. */
 const APPROVALS_MAX = 10;
 
-function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesProps) {
+function Rules({ namespaceId, title, first, onLower, onClose }: RulesProps) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const covered = useCovered();
   const [lines, setLines] = useState(first);
   const wanted = rulesOf(lines);
   const outlook = useRulesPreview(namespaceId, wanted);
+  const relaxes = outlook.data?.relaxes ?? false;
   const change = (at: number, part: Partial<Line>): void => setLines(lines.with(at, { ...lines[at]!, ...part }));
   return (
     <FormDialog
       title={title}
-      action={relaxesRules(present, wanted) ? t('Relax rule…') : t('Save')}
+      action={relaxes ? t('Relax rule…') : t('Save')}
       wide
       onClose={onClose}
       onDo={async () => {
         // Another administrator may have set a rule meanwhile, which these would remove.
-        const now = await presentOf(namespaceId);
-        if (relaxesRules(now.rules, wanted)) {
-          onLower({ present: now, wanted });
+        if ((await fetchRulesPreview(namespaceId, wanted)).relaxes) {
+          onLower({ present: await presentOf(namespaceId), wanted });
           return STAY;
         }
         await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted) });
@@ -132,6 +131,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         )}{' '}
         {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}
       </p>
+      <NameSuggestions id="approver-roles" kind="role" />
       {lines.length === 0 && <RuleList rules={[]} />}
       {lines.map((line, at) => (
         <fieldset key={at} className="rule">
@@ -165,6 +165,15 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
               </Field>
             </>
           )}
+          <Field name={t('Approver role')}>
+            <input
+              placeholder={t('any role')}
+              list="approver-roles"
+              autoComplete="off"
+              value={line.approverRole ?? ''}
+              onChange={event => change(at, { approverRole: event.target.value })}
+            />
+          </Field>
           <button type="button" className="button" onClick={() => setLines(lines.toSpliced(at, 1))}>
             {t('Remove')}
           </button>
@@ -174,21 +183,20 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         </fieldset>
       ))}
       <p>
-        <button
-          type="button"
-          className="button"
-          onClick={() => setLines([...lines, { groupName: '', dataId: '', approvals: 1 }])}
-        >
+        <button type="button" className="button" onClick={() => setLines([...lines, newLine(lines)])}>
           {t('Add a rule')}
         </button>
       </p>
       <Missing query={outlook}>{t('Could not determine the eligible approvers.')}</Missing>
       {outlook.data && (
-        <Consequences
-          outlook={outlook.data}
-          saysLocked={!relaxesRules(present, wanted)}
-          onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))}
-        />
+        <>
+          <Consequences outlook={outlook.data} saysLocked={!relaxes} />
+          <Exemptions
+            rules={outlook.data.about}
+            exemptions={outlook.data.exemptions}
+            onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))}
+          />
+        </>
       )}
     </FormDialog>
   );

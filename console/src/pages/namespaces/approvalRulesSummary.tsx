@@ -11,12 +11,12 @@ import type { Rule } from '../../lib/proposals/proposalStatus';
 import { fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { joinList, punct } from '../../lib/common/punctuation';
 import {
-  AI_RULE_GROUPS,
   type Line,
   type RulesPreview,
   approversOf,
   isForAll,
   linesOf,
+  roleOf,
   strictest,
   fetchRulesPreview,
 } from '../../lib/namespaces/approvalRules';
@@ -85,7 +85,14 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
         <li key={at}>
           {covered(line)}
           {punct(': ')}
-          <b>{approvals(line.approvals)}</b>
+          <b>
+            {roleOf(line)
+              ? t('{{approvals}} from the role {{role}}', {
+                  approvals: approvals(line.approvals),
+                  role: revealed(roleOf(line)),
+                })
+              : approvals(line.approvals)}
+          </b>
           {below?.(line)}
         </li>
       ))}
@@ -102,10 +109,15 @@ export const truncatedList = (names: readonly string[]): string =>
 
 type Known = RulesPreview & { about: readonly Rule[] };
 
+/** Without a role, the author is one of the eligible approvers. With one, the author is often a pipeline, which is not. */
+const hasTooFewApprovers = (line: Line, names: string[]): boolean =>
+  names.length < line.approvals + (roleOf(line) ? 0 : 1);
+
 /** The eligible approvers for a rule. They include the author, whose approval does not count. */
 export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const { t } = useTranslation();
   const names = approversOf(line, outlook.about, outlook);
+  const role = revealed(roleOf(line));
   const isUnmatched = outlook.unmatchedRules.some(
     rule => rule.groupName === line.groupName.trim() && rule.dataId === line.dataId.trim(),
   );
@@ -118,36 +130,39 @@ export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
           names: truncatedList(names),
         })}
       </span>
-      {names.length <= line.approvals && (
+      {hasTooFewApprovers(line, names) && (
         <span className="under warn">
-          {t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', {
-            needed: line.approvals + 1,
-          })}
+          {role
+            ? t(
+                'Not enough approvers. Users with the role {{role}} and write access required, besides the author: {{needed}}.',
+                { role, needed: line.approvals },
+              )
+            : t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', {
+                needed: line.approvals + 1,
+              })}
         </span>
       )}
     </>
   );
 }
 
-/** Warns of uncovered groups and of locking out users or API clients. If `saysLocked` is false, the caller shows the lockout warning. */
-export function Consequences({
-  outlook,
-  saysLocked = true,
-  onCoverAi,
-}: {
-  outlook: Known;
-  saysLocked?: boolean;
-  onCoverAi: () => void;
-}) {
+/** Warns of a missing approver role, and of locking out users or API clients. If `saysLocked` is false, the caller shows the lockout warning. */
+export function Consequences({ outlook, saysLocked = true }: { outlook: Known; saysLocked?: boolean }) {
   const { t } = useTranslation();
-  const { about: rules, administrators, leftOpen, coverageWarnings, programs } = outlook;
+  const { about: rules, administrators, coverageWarnings, programs } = outlook;
   const needed = strictest(rules);
   if (needed === 0) return null;
   const isLocked = saysLocked && administrators.length <= needed;
-  const isShort = linesOf(rules).some(line => approversOf(line, rules, outlook).length <= line.approvals);
-  const openOfAi = leftOpen.filter(group => AI_RULE_GROUPS.includes(group));
+  const isShort = linesOf(rules).some(line => hasTooFewApprovers(line, approversOf(line, rules, outlook)));
   return (
     <>
+      {rules.some(rule => !roleOf(rule)) && (
+        <p className="warn">
+          {t(
+            'Without an approver role, every user with write access can approve, including the accounts of applications. Assign a role to your reviewers, and name it in the rule.',
+          )}
+        </p>
+      )}
       {isLocked && (
         <p className="warn">
           {t(
@@ -174,25 +189,6 @@ export function Consequences({
           {t('These API clients published in the last 30 days and would be rejected:')}{' '}
           {truncatedList(Object.keys(programs))}
         </p>
-      )}
-      {(leftOpen.length > 0 || !rules.some(isForAll)) && (
-        <div className="left-open">
-          <b>{t('No approval required')}</b>
-          <ul className="bullets second">
-            {!rules.some(isForAll) && <li>{t('Configs that match no rule')}</li>}
-            {openOfAi.length > 0 && (
-              <li>
-                {openOfAi.length === AI_RULE_GROUPS.length
-                  ? t('MCP servers, agents, prompts and skills')
-                  : t('AI entries in groups {{groups}}', { groups: joinList(openOfAi) })}{' '}
-                <button type="button" className="button" onClick={onCoverAi}>
-                  {t('Require approval for these too')}
-                </button>
-              </li>
-            )}
-            {leftOpen.includes('mapping') && <li>{t('Group “mapping” (written automatically by Dubbo)')}</li>}
-          </ul>
-        </div>
       )}
     </>
   );

@@ -1,18 +1,16 @@
 // Name and description of a namespace, and a new one, which may begin with the configs of another.
 
-import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Namespace } from '../../api/configTypes';
-import { get, post, postJson, put } from '../../api/requests';
-import type { Schemas } from '../../api/schema';
-import { localizeMessage } from '../../i18n/serverMessages';
+import { get, post, put } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { mergeField } from '../../lib/common/concurrentEdits';
 import { useReadable, useRefresh } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
-import { FormDialog } from '../../ui/dialogs';
+import { FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
+import { PromotionDialog } from '../promotion/promotionDialog';
 
 const PATH = 'v3/console/core/namespace';
 
@@ -69,8 +67,8 @@ export function NewNamespace({
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaces = useReadable('config');
-  /** If copying fails, the next try only copies. */
-  const [made, setMade] = useState<string | null>(null);
+  const [source, setSource] = useState('');
+  const [createdId, setCreatedId] = useState<string | null>(null);
   const create = async (form: FormData): Promise<string> => {
     const [id, namespaceName] = [formText(form, 'id'), formText(form, 'name')];
     const known = new Set(id ? [] : (await listed()).map(one => one.namespace));
@@ -81,80 +79,47 @@ export function NewNamespace({
       (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace
     );
   };
+  if (createdId !== null)
+    return (
+      <PromotionDialog request={{ sourceNamespaceId: source, targetNamespaceId: createdId }} isClone onClose={onClose}>
+        <p role="status">{t('The namespace was created. It stays empty until you clone the configs.')}</p>
+      </PromotionDialog>
+    );
   return (
     <FormDialog
       title={t('New namespace')}
-      action={made ? t('Retry cloning') : t('Create')}
+      action={source ? t('Create and review configs…') : t('Create')}
       onClose={onClose}
       onDo={async form => {
-        const id = made ?? (await create(form));
-        try {
-          if (formText(form, 'from')) await copy(formText(form, 'from'), id);
-        } catch (error) {
-          setMade(id);
-          throw error;
-        } finally {
-          await refresh();
-        }
+        const id = await create(form);
+        await refresh();
         onCreated?.(id);
+        if (!source) return;
+
+        setCreatedId(id);
+        return STAY;
       }}
     >
-      {made ? (
-        <p>{t('The namespace was created, but some configs were not cloned.')}</p>
-      ) : (
-        <>
-          <Field
-            name="ID"
-            help={t(
-              'The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.',
-            )}
-          >
-            <input
-              name="id"
-              className="mono"
-              defaultValue={suggestedId}
-              autoFocus
-              pattern="[\w\-]*"
-              title={t('Letters, digits, _ and -')}
-            />
-          </Field>
-          <Names />
-        </>
-      )}
+      <Field
+        name="ID"
+        help={t('The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.')}
+      >
+        <input
+          name="id"
+          className="mono"
+          defaultValue={suggestedId}
+          autoFocus
+          pattern="[\w\-]*"
+          title={t('Letters, digits, _ and -')}
+        />
+      </Field>
+      <Names />
       <Field name={t('Clone configs from')} help={t('Services are not cloned, because applications register them.')}>
-        <select name="from" defaultValue="">
+        <select value={source} onChange={event => setSource(event.target.value)}>
           <option value="">{t('none')}</option>
           <NamespaceOptions of={namespaces} />
         </select>
       </Field>
     </FormDialog>
   );
-}
-
-/** Clone in batches to stay within the server's limit. */
-const AT_ONCE = 1_000;
-
-async function copy(from: string, to: string): Promise<void> {
-  const find = (pageSize: number) => get('v3/console/rnacos/configs', { namespaceId: from, pageNo: 1, pageSize });
-  const first = await find(AT_ONCE);
-  const ids = (first.totalCount > AT_ONCE ? await find(first.totalCount) : first).pageItems.map(one => ({
-    configId: one.id,
-  }));
-  const failed: Schemas['TransferredConfig'][] = [];
-  for (let at = 0; at < ids.length; at += AT_ONCE) {
-    const { failData } = await postJson(
-      'v3/console/cs/config/clone',
-      { targetNamespaceId: to, policy: 'SKIP' },
-      ids.slice(at, at + AT_ONCE),
-    );
-    failed.push(...(failData ?? []));
-  }
-  if (failed[0])
-    throw new Error(
-      i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', {
-        count: failed.length,
-        name: failed[0].dataId,
-        reason: localizeMessage(failed[0].message ?? ''),
-      }),
-    );
 }

@@ -18,7 +18,7 @@ import {
   useSettingsQuery,
 } from '../../lib/namespaces/settings';
 import { punct } from '../../lib/common/punctuation';
-import { strictest } from '../../lib/namespaces/approvalRules';
+import { fetchRulesPreview, strictest } from '../../lib/namespaces/approvalRules';
 import { useProposals } from '../../lib/proposals/pendingProposals';
 import { useNamespaces, useReadable, useRefresh, useRights, useSession } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
@@ -26,6 +26,7 @@ import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
 import { PageHeader } from '../../ui/pageHeader';
 import { useTitleOf } from '../../ui/proposalLabels';
+import { Exemptions } from './approvalExemptions';
 import { TooFewApproversHelp } from './approvalRulesDialog';
 import { type Asked, Dialogs } from './dialogs';
 import { ResourceCounts } from './resourceCounts';
@@ -160,6 +161,13 @@ function Approvals({
   const titleOf = useTitleOf();
   const query = useRulesPreview(namespaceId, rules, isAdministrator);
   const outlook = query.isPlaceholderData ? undefined : query.data;
+  // Only administrators may preview rules, but every user can read what the stored ones exempt.
+  const stored = useQuery({
+    queryKey: ['stored approval rules', namespaceId, rules],
+    queryFn: () => fetchRulesPreview(namespaceId),
+    enabled: !isAdministrator && strictest(rules) > 0,
+  });
+  const exemptions = (outlook ?? stored.data)?.exemptions;
   const proposed =
     useProposals().data?.filter(one => one.phase === 'open' && one.rules?.namespaceId === namespaceId) ?? [];
   const isStuck = proposed.length > 0 && !!outlook && outlook.administrators.length <= strictest(rules);
@@ -180,7 +188,14 @@ function Approvals({
       ))}
       {isStuck && <TooFewApproversHelp needed={strictest(rules)} canSkipApproval={canSkipApproval} />}
       <Missing query={query}>{t('Could not determine the eligible approvers.')}</Missing>
-      {outlook && <Consequences outlook={outlook} saysLocked={!isStuck} onCoverAi={() => onAsk('with AI')} />}
+      {outlook && <Consequences outlook={outlook} saysLocked={!isStuck} />}
+      {exemptions && (
+        <Exemptions
+          rules={rules}
+          exemptions={exemptions}
+          onCoverAi={isAdministrator ? () => onAsk('with AI') : undefined}
+        />
+      )}
     </>
   );
 }

@@ -4,6 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { type Proposal, namespacesOf } from '../../lib/proposals/proposalStatus';
 import { joinList } from '../../lib/common/punctuation';
 import { rulesOf } from '../../lib/namespaces/approvalRules';
+import { revealed } from '../../lib/text/invisibleChars';
 import { useSession } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { truncatedList, useRulesPreview } from '../namespaces/approvalRulesSummary';
@@ -13,16 +14,17 @@ import { entryOf } from './configChange';
 const CONFIGS_MAX = 10;
 
 export function ProposalApprovers({ proposal }: { proposal: Proposal }) {
-  const { configs, rules, editors, approvals } = proposal;
+  const { configs, rules, editors, approvals, approverRoles } = proposal;
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const namespaceName = useNamespaceName();
   const namespaces = namespacesOf(proposal);
   // Previewing a rule for a single config lists the users who can write it. A rule cannot select a single AI entry.
-  const canList = isAdministrator && namespaces.length === 1 && configs.length <= CONFIGS_MAX && !configs.some(entryOf);
+  const isPreviewable = namespaces.length === 1 && configs.length <= CONFIGS_MAX && !configs.some(entryOf);
+  const canList = isAdministrator && isPreviewable && approverRoles.length <= 1;
   const { data } = useRulesPreview(
     namespaces[0] ?? '',
-    rulesOf(configs.map(one => ({ ...one, approvals: 1 }))),
+    rulesOf(configs.map(one => ({ ...one, approvals: 1, approverRole: approverRoles[0] }))),
     canList,
   );
   const lists = !canList || !data ? [] : rules ? [data.administrators] : data.approvers;
@@ -31,6 +33,14 @@ export function ProposalApprovers({ proposal }: { proposal: Proposal }) {
   );
   return (
     <>
+      {approverRoles.length > 0 && (
+        <p>
+          {t('Approvals must come from these roles: {{roles}}', {
+            roles: joinList(approverRoles.map(role => revealed(role))),
+            count: approverRoles.length,
+          })}
+        </p>
+      )}
       <p className="help">
         {rules
           ? t('Approvers must be administrators.')

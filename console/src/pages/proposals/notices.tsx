@@ -16,7 +16,7 @@ import {
   closingComment,
 } from '../../lib/proposals/proposalStatus';
 import { nameOf } from '../../lib/configs/publishedVersions';
-import { relaxesRules } from '../../lib/namespaces/approvalRules';
+import { areSameRules } from '../../lib/namespaces/approvalRules';
 import { useRights } from '../../session';
 import { DeliveryProgress, UndoButton } from '../../ui/release/deliveryAndUndo';
 import { entryOf } from './configChange';
@@ -88,7 +88,7 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
   if (isPending) return null;
   const present = settingsIn(data, namespaceId).rules;
-  if (data && !relaxesRules(present, rules) && !relaxesRules(rules, present))
+  if (data && areSameRules(present, rules))
     return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
   return (
     <div className="note warn" role="status">

@@ -285,7 +285,7 @@ function Events({ proposal }: { proposal: Proposal }) {
       title: t('{{user}} approved it', by(user)),
       comment: proposal.lapsedApprovals?.includes(user)
         ? t(
-            'This approval no longer counts, because the account is locked or deleted, or has lost its write permission.',
+            'This approval no longer counts, because the account is locked or deleted, or has lost its write permission or its approver role.',
           )
         : undefined,
     })),

@@ -35,7 +35,7 @@ const WORDS: Record<string, string> = {
   '/access/roles': 'roles permissions rights 角色 权限',
   '/access/tokens': 'api tokens keys 令牌',
   '/access/effective': 'effective permissions rights 有效权限',
-  '/access/refused': 'require logins without authentication applications 鉴权 登录',
+  '/access/refused': 'require logins without authentication applications rejected refused 拒绝 鉴权 登录',
   '/cluster': 'administration cluster nodes leader health 系统管理 集群 节点',
   '/backups': 'backups restore download 备份',
   '/webhooks': 'webhooks notifications alarms chat slack dingtalk feishu wecom 通知 告警 钉钉 飞书 企业微信',

@@ -12,8 +12,8 @@ export type When = ReturnType<typeof partsOf>;
 
 export const isSet = ({ day, time }: When): boolean => day !== '' || time.trim() !== '';
 
-/** The date defaults to today. */
-function read({ day, time }: When): number | undefined {
+/** `undefined` while the time is incomplete. The date defaults to today. */
+export function enteredMsOf({ day, time }: When): number | undefined {
   const clock = timeOf(time);
   return clock === undefined ? undefined : msOf(day || partsOf(Date.now()).day, clock);
 }
@@ -21,7 +21,7 @@ function read({ day, time }: When): number | undefined {
 /** The chosen time; `undefined` for none. */
 export function atMsOf(when: When): number | undefined {
   if (!isSet(when)) return undefined;
-  const atMs = read(when);
+  const atMs = enteredMsOf(when);
   if (!atMs) throw new Error(i18next.t('Enter a time in 24-hour format, such as 22:30.'));
   if (atMs <= Date.now()) throw new Error(i18next.t('This time is in the past. Choose a later one.'));
   return atMs;
@@ -32,7 +32,7 @@ export function TimeField({ when, onChange }: { when: When; onChange: (when: Whe
   const [openedMs] = useState(() => Date.now());
   const today = partsOf(openedMs).day;
   const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
-  const atMs = read(when);
+  const atMs = enteredMsOf(when);
   const help =
     atMs && atMs <= openedMs
       ? t('This time is in the past. Choose a later one.')
