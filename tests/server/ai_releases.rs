@@ -78,6 +78,26 @@ impl AiClient<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn direct_address_is_served_before_its_service_exists() {
+    let server = server_with_auth().await;
+    let token = access_token_for(&server, "nacos").await;
+    let admin = AiClient {
+        server: &server,
+        token: &token,
+    };
+    let proposed = [("propose", "true"), ("reason", "a new server")];
+    let proposal = admin
+        .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &proposed)
+        .await;
+
+    // The leader creates the service about a second after the commit of a proposal.
+    admin.publish_proposal(&proposal).await;
+    let served = admin.request_data("GET", "mcp", &[("mcpName", "pay")]).await;
+    assert_eq!(served["backendEndpoints"][0]["address"], "10.0.0.1", "{served}");
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn direct_endpoint_changes_only_on_commit() {
     let server = server_with_auth().await;
     let token = access_token_for(&server, "nacos").await;

@@ -432,6 +432,9 @@ impl McpServers {
     ) -> Result<(Vec<Value>, Vec<Value>)> {
         let failed = RefCell::new(None);
         let endpoints = mcp::resolve_endpoints(server, |service| {
+            if let Some(address) = self.pending_direct_address(server, service) {
+                return vec![address];
+            }
             let found = self.healthy_addresses(service, namespace, name, caller);
             found
                 .map_err(|error| failed.replace(Some(error)))

@@ -127,6 +127,20 @@ impl McpServers {
         Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
+    /// The direct address of an MCP server version, if `service` will list it but has not been set up yet. The version
+    /// is served from its commit on, so responses must not wait for that.
+    pub(super) fn pending_direct_address(
+        &self,
+        server: &JsonObject,
+        service: &mcp::ServiceRef,
+    ) -> Option<mcp::Address> {
+        let address = mcp::direct_address(server)?;
+        let key = referenced_service_key(service).ok()?;
+        let is_own = mcp::owning_server_name(&key).as_deref() == string_field(server, "name");
+        let is_assigned = self.service_metadata_value(&key, ASSIGNED_ADDRESS_KEY).is_some();
+        (is_own && !is_assigned).then_some(address)
+    }
+
     /// The direct MCP endpoints that are not yet registered in their services. Reads all versions.
     fn missing_endpoints(&self) -> Vec<DirectEndpoint> {
         let mut found = Vec::new();
