@@ -8,25 +8,27 @@ from typing import Any
 import documents
 from client import Client, SdkError
 from model import NOT_FOUND, Answer, Entry
-from testkit import Node, eventually
+from shared_node import SharedNode
+from testkit import eventually, wait
 
 # An application repeats a request for this time, for example until its SDK has reconnected.
 RETRY_SECONDS = 90
-UNREACHABLE = re.compile("not connected|failed to connect|cancelled|deadline|time ?out|timed out|unavailable", re.I)
+UNREACHABLE = re.compile("not connected|failed to connect|cancelled|deadline|timeout|unavailable|starting", re.I)
 MISSING = re.compile("not found|has no version|404", re.I)
 # The operation of the line protocol that reads each kind of entry.
 READS = {"mcp": "server", "agent": "card", "prompt": "prompt", "skill": "skill"}
 
 
 class Unreachable(RuntimeError):
-    """The SDK got no response from the server."""
+    """The SDK got no response, or the node is still starting."""
 
 
 class Connection:
     """One client object of an SDK, with its default options."""
 
-    def __init__(self, sdk: Client, node: Node, namespace: str, name: str, domain: str = "ai") -> None:
+    def __init__(self, sdk: Client, node: SharedNode, namespace: str, name: str, domain: str = "ai") -> None:
         self.sdk = sdk
+        self.node = node
         self.name = f"{namespace}/{name}/{domain}"
         self.domain = domain
         self.call("connect", servers=[node.address], namespace=namespace)
@@ -34,7 +36,8 @@ class Connection:
     def call(self, operation: str, **fields: object) -> Any:
         def attempt() -> Any:
             try:
-                return self.sdk.call(operation, RETRY_SECONDS, client=self.name, domain=self.domain, **fields)
+                with self.node.request_slots:
+                    return self.sdk.call(operation, RETRY_SECONDS, client=self.name, domain=self.domain, **fields)
             except SdkError as error:
                 if UNREACHABLE.search(str(error)):
                     raise Unreachable(error) from error
@@ -42,11 +45,15 @@ class Connection:
 
         return eventually(f"{self.name}: {operation}", attempt, lambda _: True, RETRY_SECONDS, 1, (Unreachable,))
 
+    def wait_connected(self) -> None:
+        """Only for the Python SDK. Each request that it rejects meanwhile would queue another reconnect."""
+        wait(f"{self.name} is connected", lambda: self.call("connected"), RETRY_SECONDS, 2)
+
 
 class Consumer(Connection):
     """An application that names no version."""
 
-    def __init__(self, sdk: Client, language: str, node: Node, namespace: str) -> None:
+    def __init__(self, sdk: Client, language: str, node: SharedNode, namespace: str) -> None:
         super().__init__(sdk, node, namespace, "consumer")
         self.language = language
         # The result of each subscription call, by entry.
@@ -69,6 +76,10 @@ class Consumer(Connection):
             self.subscriptions[listener] = first
         return [self.subscriptions[listener], *(event["value"] for event in self.sdk.events(listener))]
 
+    def resume(self, entry: Entry) -> bool:
+        """Restarts a subscription that the Python SDK has ended by reconnecting twice. Returns whether it had."""
+        return self.language == "python" and self.call("resume", kind=READS[entry.kind], name=entry.name)
+
 
 def parse(entry: Entry, response: Any) -> Answer:
     if response is None:
@@ -87,7 +98,7 @@ class Provider:
     """A replica of the application, which is both an MCP server and an agent."""
 
     sdk: Client
-    node: Node
+    node: SharedNode
     namespace: str
     version: str
     host: str

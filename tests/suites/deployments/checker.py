@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from typing import Any
 
 from applications import Consumer, parse
@@ -37,8 +37,8 @@ class Checker:
         # By entry: the number of notifications that were checked, and the result of the last query.
         self.checked: dict[str, int] = defaultdict(int)
         self.served: dict[str, Answer] = defaultdict(lambda: NOT_FOUND)
-        # The number of checks in which the subscriber of the agent was behind because of its SDK.
-        self.missed_returns = 0
+        # How often each limit of an SDK has affected a subscriber.
+        self.sdk_limits: Counter[str] = Counter()
 
     def allow(self, namespace: Namespace) -> None:
         """Records a state that clients may see in the middle of a step."""
@@ -113,10 +113,13 @@ class Checker:
                 return
             may_miss_return = entry.kind == "agent" and self.consumer.language == "java"
             if may_miss_return and is_cached(served, [parse(entry, one) for one in notifications]):
-                self.missed_returns += 1
+                self.sdk_limits["checks with a Java agent subscriber behind"] += 1
                 return
             if time.monotonic() > deadline:
-                raise self.violation(entry, "the subscriber", last)
+                if not self.consumer.resume(entry):
+                    raise self.violation(entry, "the subscriber", last)
+                self.sdk_limits["subscriptions that the Python SDK has ended"] += 1
+                deadline = time.monotonic() + SUBSCRIBER_SECONDS
             time.sleep(1)
 
     def validate(self, entry: Entry, who: str, response: Any, allowed: set[Answer]) -> Answer:

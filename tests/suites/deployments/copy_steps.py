@@ -52,7 +52,7 @@ def promote(scenario: Scenario) -> bool:
     test = scenario.test.model
     prod = scenario.prod.model
     scenario.log("promote the namespace")
-    with unconfirmed_copy(scenario), scenario.processes.skill_uploads:
+    with unconfirmed_copy(scenario), scenario.node.upload_slots:
         scenario.node.run_remotely("config", "promote", test.id, prod.id, "--yes")
 
     for source, target in zip(test.texts(), prod.texts(), strict=True):

@@ -15,7 +15,8 @@ import text_steps
 from checker import Violation
 from client import Client
 from scenario import Processes, Scenario
-from testkit import ADMIN, HOST, TARGET, Node, Suite, equal, parallel, parser
+from shared_node import SharedNode
+from testkit import TARGET, Suite, equal, parallel, parser
 from testkit.suite import describe
 
 Step = Callable[[Scenario], bool]
@@ -65,11 +66,17 @@ class Report:
         self.suite = suite
         self.lock = threading.Lock()
         self.steps: Counter[str] = Counter()
+        self.sdk_limits: Counter[str] = Counter()
         self.violations: Counter[str] = Counter()
 
     def count(self, step: Step) -> None:
         with self.lock:
             self.steps[step.__name__] += 1
+
+    def succeed(self, scenario: Scenario) -> None:
+        with self.lock:
+            self.sdk_limits += scenario.checker.sdk_limits
+        self.suite.expect(True, f"seed {scenario.seed}")
 
     def fail(self, scenario: Scenario, error: Exception) -> None:
         with self.lock:
@@ -78,7 +85,8 @@ class Report:
         self.suite.expect(False, "\n    ".join(lines))
 
     def summarize(self) -> None:
-        for title, counts in (("steps", self.steps), ("failed seeds", self.violations)):
+        sections = {"steps": self.steps, "SDK limits": self.sdk_limits, "failed seeds": self.violations}
+        for title, counts in sections.items():
             if counts:
                 self.suite.say(f"{title}: " + ", ".join(f"{name} {count}" for name, count in sorted(counts.items())))
 
@@ -111,7 +119,7 @@ class Group:
         self.each(lambda scenario: self.take_steps(scenario, after_restore))
 
         for scenario in self.scenarios:
-            self.report.suite.expect(True, f"seed {scenario.seed}")
+            self.report.succeed(scenario)
 
     def stop_node(self) -> None:
         equal(self.node.stop(60), 0, "the exit code of the node")
@@ -146,7 +154,7 @@ def run_group(report: Report, binary: Path, languages: list[sdks.Sdk], seeds: ra
     began = time.monotonic()
     folder = report.suite.folder / f"seeds-{seeds.start}"
     with contextlib.ExitStack() as stack:
-        node = stack.enter_context(Node(binary, folder / "node", 1, HOST, 0, **ADMIN).start())
+        node = stack.enter_context(SharedNode(binary, folder / "node").start())
         node.wait_ready()
         node.wait_features()
         python, java = (Client(sdk.command(folder / sdk.name), folder / sdk.name) for sdk in languages)
@@ -155,9 +163,7 @@ def run_group(report: Report, binary: Path, languages: list[sdks.Sdk], seeds: ra
         group = Group(report, Processes(node, python, java, folder / "node.backup"), seeds)
         group.run()
     seconds = time.monotonic() - began
-    missed = sum(scenario.checker.missed_returns for scenario in group.scenarios)
-    result = f"{len(group.scenarios)} passed in {seconds:.0f} s; agent subscribers were behind after {missed} steps"
-    report.suite.say(f"seeds {seeds.start}..{seeds.stop}: {result}")
+    report.suite.say(f"seeds {seeds.start}..{seeds.stop}: {len(group.scenarios)} passed in {seconds:.0f} s")
 
 
 def parse_seeds(text: str) -> range:

@@ -268,12 +268,14 @@ class Namespace:
         # All addresses of the namespace have this host, so a response shows where an address comes from.
         self.host = host
         # The names differ by seed, because the Java SDK notifies the subscribers of a name in all namespaces.
+        # They have letters for its digits, which would be escaped in the service name of an agent.
+        suffix = str(seed).translate(str.maketrans("0123456789", "abcdefghij"))
         # Applications register the first two entries. Operators publish `maps`, with fixed addresses.
-        self.weather = ServerEntry("mcp", f"weather-{seed}")
-        self.travel = ServerEntry("agent", f"travel-{seed}")
-        self.maps = ServerEntry("mcp", f"maps-{seed}")
-        self.prompt = TextEntry("prompt", f"summary-{seed}")
-        self.skill = TextEntry("skill", f"tidy-{seed}")
+        self.weather = ServerEntry("mcp", f"weather-{suffix}")
+        self.travel = ServerEntry("agent", f"travel-{suffix}")
+        self.maps = ServerEntry("mcp", f"maps-{suffix}")
+        self.prompt = TextEntry("prompt", f"summary-{suffix}")
+        self.skill = TextEntry("skill", f"tidy-{suffix}")
 
     def servers(self) -> list[ServerEntry]:
         return [self.weather, self.travel, self.maps]

@@ -5,7 +5,7 @@ from typing import Any
 
 import documents
 from documents import Json
-from model import Entry, ServerEntry, TextEntry, TextVersion
+from model import Entry, Rejected, ServerEntry, TextEntry, TextVersion
 from testkit import Node, Output, Refused, check
 
 LABEL = "stable"
@@ -57,6 +57,10 @@ class Operator:
         if entry.kind == "mcp":
             self.console("POST", entry, "/online", version=target, latest=True)
             return
+        if entry.versions[target].rolled_back is not Rejected.NO:
+            self.console("POST", entry, "/latest", version=target)
+            return
+        # The request of Nacos also rolls back, but cannot return to a version that was rolled back.
         card = self.console("GET", entry, version=target, registrationType="URL")
         card.pop("latestVersion", None)
         self.console("PUT", entry, agentCard=card, registrationType=card["registrationType"], setAsLatest=True)

@@ -3,8 +3,7 @@
 import copy
 import itertools
 import random
-import threading
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 from applications import Consumer, Provider
@@ -12,6 +11,7 @@ from checker import AVAILABILITY, Checker, Violation
 from client import Client
 from model import Namespace, ServerVersion
 from operator_api import Operator
+from shared_node import SharedNode
 from testkit import CheckFailed, Node, Refused, eventually
 
 # The Python SDK registers again within 30 s of a reconnect, and a restarted node keeps old instances for 45 s or more.
@@ -24,12 +24,10 @@ CARD_PORT = 80
 class Processes:
     """What the seeds of a group share."""
 
-    node: Node
+    node: SharedNode
     python: Client
     java: Client
     backup: Path
-    # A node unpacks two skills at a time, and rejects other uploads.
-    skill_uploads: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(2))
 
 
 class Environment:
@@ -152,15 +150,23 @@ class Scenario:
         except CheckFailed as error:
             raise Violation(AVAILABILITY, str(error)) from error
 
+    def wait_connected(self) -> None:
+        providers = self.test.providers + self.prod.providers
+        for connection in [self.consumer, *(one for provider in providers for one in provider.connections)]:
+            if connection.sdk is self.processes.python:
+                connection.wait_connected()
+
     def after_backup_and_restart(self) -> None:
         self.log("back up, and restart the node")
         self.backed_up = copy.deepcopy((self.test.model, self.prod.model))
+        self.wait_connected()
         self.check()
 
     def after_restore(self) -> None:
         """Follows the guide: providers of versions that the backup does not have are restarted."""
         assert self.backed_up is not None
         self.log("restore the backup into a new data directory")
+        self.wait_connected()
         restarted = []
         for environment, model in zip((self.test, self.prod), copy.deepcopy(self.backed_up), strict=True):
             for entry, before in zip(model.servers(), environment.model.servers(), strict=True):

@@ -9,7 +9,7 @@ from testkit import check
 def build(scenario: Scenario, environment: Environment, text: str) -> None:
     scenario.log(f"build in {environment.model.id} with {text}")
     for entry in environment.model.texts():
-        with scenario.processes.skill_uploads:
+        with scenario.node.upload_slots:
             output = environment.operator.build(entry, text)
         # The command may fail if clients do not get its text.
         check(output.code == 0 or (output.code == 1 and text in entry.rejected), f"the build of {entry}: {output}")

@@ -60,10 +60,18 @@ def resume_listening(proxy):
     return True
 
 
+def is_connected(service):
+    """Whether a client of any kind has a connection, and no reconnect is queued."""
+    client = service.grpc_client_proxy.rpc_client
+    return client.is_running() and client.reconnection_chan.empty()
+
+
 async def run(command):
     op = command["op"]
     if op == "connect":
         return await connect(command)
+    if op == "connected":
+        return is_connected((modern_ai.clients | modern_naming.registries)[command["client"]])
     if command.get("domain") == "ai":
         return await modern_ai.run(command, say)
     if command["client"] in modern_naming.registries:
@@ -102,6 +110,8 @@ async def answer(command):
         say({"id": command["id"], "ok": await run(command)})
     except NacosException as error:
         say({"id": command["id"], "error": f"NacosException {error.error_code}: {error}"})
+    except asyncio.CancelledError:
+        say({"id": command["id"], "error": "the SDK has cancelled the request by replacing its connection"})
     except Exception as error:  # report every error to the driver
         say({"id": command["id"], "error": f"{type(error).__name__}: {error}"})
 

@@ -26,6 +26,8 @@ async def run(command, say):
         return True
     if op == "subscribe":
         return await subscribe(registry, command, say)
+    if op == "resume":
+        return await resume_polling(registry, command["kind"], name)
     if op == "release":
         return await registry.release_mcp_server(
             ai_param.ReleaseMcpServerParam(
@@ -77,6 +79,26 @@ async def subscribe(registry, command, say):
         return shown(await registry.subscribe_agent_card(param))
     param = ai_param.SubscribePromptParam(prompt_key=name, subscribe_callback=on_change)
     return shown(await registry.subscribe_prompt(param))
+
+
+async def resume_polling(registry, kind, name):
+    """Restarts a subscription if the SDK has cancelled its task by closing its connection. Returns whether it had."""
+    tasks = {
+        "server": registry.mcp_server_cache_holder.task,
+        "card": registry.agent_info_cache_holder.task,
+        "prompt": registry.prompt_cache_holder.tasks,
+    }[kind]
+    key = f"{name}::latest"
+    if not tasks[key].done():
+        return False
+    del tasks[key]
+    if kind == "server":
+        await registry.mcp_server_cache_holder.add_mcp_server_update_task(name, None)
+    elif kind == "card":
+        await registry.agent_info_cache_holder.add_agent_update_task(name, None)
+    else:
+        registry.prompt_cache_holder._add_update_task(name, None, None)
+    return True
 
 
 def shown(value):
