@@ -104,6 +104,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("machine online 10.9.9.9", "no instance"),
     ("namespace add a/b", "amespace"),
     ("namespace syntax nosuch warn", "nosuch"),
+    ("namespace keys nosuch --add a", "nosuch"),
     ("namespace approvals nosuch 1", "nosuch"),
     ("namespace rm nosuch", "nosuch"),
     ("mcp get nosuch", "nosuch"),

@@ -127,7 +127,10 @@ fn proposal_has_the_merged_content() {
     );
     let result = server.run_without_settings(&command).assert_exit(0, "");
     // The user may not read prompts or skills, which is no problem of this promotion.
-    assert!(!result.contains("not copied"), "{result}");
+    assert!(
+        !result.contains("prompts") && !result.contains("skills"),
+        "{result}"
+    );
     let result = serde_json::from_str(&result).expect("JSON");
     assert_eq!(proposed_content(&server, &result), PROMOTED_CONTENT);
 }

@@ -124,19 +124,21 @@ impl<'a> KeyIndex<'a> {
 
 /// Adds the lists in which every value is marked, so that they are kept as a whole.
 pub(super) fn with_whole_lists(marks: &Marks, outlines: [&Outline<'_>; 2]) -> Marks {
-    let mut is_whole = HashMap::new();
+    let mut lists = HashSet::new();
+    let mut above_unmarked = HashSet::new();
     for value in outlines.iter().flat_map(|outline| &outline.values) {
         let key = &value.key.path;
-        let is_marked = marks.covers(key);
-        for (brackets, _) in path::indexes(key) {
-            *is_whole.entry(&key[..brackets.start]).or_insert(true) &= is_marked;
+        if marks.covers(key) {
+            lists.extend(path::indexes(key).map(|(brackets, _)| &key[..brackets.start]));
+        } else {
+            // An empty list has no unmarked value.
+            let prefixes = path::prefixes(key).filter(|(_, step)| *step != Step::End || value.text != "[]");
+            above_unmarked.extend(prefixes.map(|(prefix, _)| prefix));
         }
     }
     let mut extended = marks.clone();
-    for (list, is_whole) in is_whole {
-        if is_whole && !list.is_empty() {
-            extended.add_literal(list);
-        }
+    for list in lists.difference(&above_unmarked).filter(|list| !list.is_empty()) {
+        extended.add_literal(list);
     }
     extended
 }

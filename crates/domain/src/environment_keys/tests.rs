@@ -76,6 +76,8 @@ fn marked_list_is_kept_whatever_its_length() {
     let cases = [
         (YAML, "hosts:\n  - t\nnew: 1\n", "hosts: [a, b, c]\n", "hosts: [a, b, c]\nnew: 1\n"),
         (YAML, "hosts:\n  - a\n  - b\n  - c\nnew: 1\n", "hosts: [p]\n", "hosts: [p]\nnew: 1\n"),
+        (YAML, "hosts: []\nnew: 1\n", "hosts: [p]\n", "hosts: [p]\nnew: 1\n"),
+        (YAML, "hosts: [t]\nnew: 1\n", "hosts: []\n", "hosts: []\nnew: 1\n"),
         (PROPERTIES, "hosts[0]=a\nhosts[1]=b\nnew=1\n", "hosts[0]=p\n", "hosts[0]=p\nnew=1\n"),
         (TOML, "new = 1\n[[hosts]]\nip = 1\n[[hosts]]\nip = 2\n", "[[hosts]]\nip = 3\n", "new = 1\n[[hosts]]\nip = 3\n"),
     ];
@@ -87,6 +89,12 @@ fn marked_list_is_kept_whatever_its_length() {
             );
         }
     }
+}
+
+#[test]
+fn mark_for_list_items_does_not_cover_fields_beside_them() {
+    let merged = promote(PROPERTIES, "h[0]=t\nh.port=2\n", "h[0]=p\nh.port=1\n", &["h[*]"]);
+    assert_eq!(merged.content.as_deref(), Ok("h[0]=p\nh.port=2\n"));
 }
 
 #[test]
