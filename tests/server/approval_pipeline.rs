@@ -1,6 +1,7 @@
 //! Approval rules as a pipeline meets them: what applications may write, who may approve, and repeated jobs.
 
 use std::process::Output;
+use std::sync::Arc;
 
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigPublishRequest, ConfigRemoveRequest, ListenContext,
@@ -217,6 +218,35 @@ async fn level_8_keeps_its_exempt_groups_and_has_no_approver_roles() {
     let first = site.propose(&site.ann, &["g"], "1", "").await;
     assert_ne!(site.propose(&site.ann, &["g"], "1", "").await["id"], first["id"]);
     site.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rule_of_level_8_skips_application_data_after_the_upgrade_and_a_restart() {
+    let directory = Arc::new(tempfile::tempdir().expect("a directory"));
+    for (level, is_upgraded) in [("8", false), ("9", true), ("9", true)] {
+        let settings = [
+            ("RNACOS_FEATURE_LEVEL_MAX", level),
+            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ];
+        let server = TestServer::start_in_directory(Arc::clone(&directory), &settings).await;
+        server.wait_until_ready().await;
+        server.wait_for_feature_level(level).await;
+        if !is_upgraded {
+            let rules = [("rules", r#"[{"approvals":1}]"#)];
+            server.put(RULES_PATH).query(&rules).await.assert_ok();
+        }
+
+        let is_accepted = async |group: &str, data_id: &str| {
+            let form = format!("group={group}&dataId={data_id}&content=x");
+            server.post(CONFIGS_PATH, &form).await.status == 200
+        };
+        assert_eq!(is_accepted(REVISION, "stock").await, is_upgraded);
+        assert_eq!(is_accepted("mapping", "routes.yaml").await, !is_upgraded);
+        // The publish of level 8 keeps its effect.
+        let read = server.get(&format!("{CONFIGS_PATH}?group=mapping&dataId=routes.yaml"));
+        assert_eq!(read.await.body, "x");
+        server.close().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -137,8 +137,12 @@ async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
         create_user(&server, &admin.1, "sam", "dev:*:*", "rw").await,
     );
     let mut id = Value::Null;
-    for _ in 0..50 {
-        id = reader.propose("pool: [10", None).await.expect("a proposal")["id"].take();
+    for number in (10..60).rev() {
+        id = reader
+            .propose(&format!("pool: [{number}"), None)
+            .await
+            .expect("a proposal")["id"]
+            .take();
     }
     assert_rejection_contains(reader.propose("a: 1", None).await, "publish or withdraw some");
     let others = admin.propose("a: 1", None).await.expect("others still can");

@@ -83,7 +83,7 @@ impl Call {
     /// The caller, in the form used by the service layer.
     pub fn caller(&self) -> Caller {
         let access = self.gateway.access_control();
-        let is_application_write = access.is_some_and(|access| access.records_unapproved_writes())
+        let is_application_write = access.is_some_and(|access| access.unapproved_writes.is_recording())
             && super::admission::is_write(self.payload.type_name());
         Caller {
             application_write: is_application_write.then(|| self.request_info()),

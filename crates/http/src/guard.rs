@@ -449,7 +449,7 @@ impl Call<'_> {
             && self.identity != Identity::Anonymous
             && is_checked_by_handler(self)
             && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
-        let is_application_write = access.records_unapproved_writes() && self.is_application_write(area);
+        let is_application_write = access.unapproved_writes.is_recording() && self.is_application_write(area);
         Caller {
             sync_guard: None,
             is_importing_accounts: false,

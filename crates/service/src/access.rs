@@ -34,7 +34,7 @@ pub mod secret_permissions;
 pub mod setup_code;
 pub mod sso;
 pub(super) mod tokens;
-pub(crate) mod unapproved_writes;
+pub mod unapproved_writes;
 pub mod unauthorized_requests;
 pub mod user_list;
 
@@ -66,6 +66,7 @@ use password_verification::PasswordVerifier;
 pub use permissions::CallerPermissions;
 pub use sso::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use tokens::TokenCache;
+use unapproved_writes::UnapprovedWrites;
 use unauthorized_requests::UnauthorizedRequestLog;
 
 /// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
@@ -91,9 +92,8 @@ pub struct Access {
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
     pub unauthorized_requests: UnauthorizedRequestLog,
-    /// Writes of applications that an approval rule has rejected. They are kept apart, so that they neither evict
-    /// unauthorized requests nor block the authentication switch.
-    pub(crate) unapproved_writes: UnauthorizedRequestLog,
+    /// Writes of applications that an approval rule has rejected.
+    pub unapproved_writes: UnapprovedWrites,
     logins: LoginHistory,
     /// Tokens for CLI commands that run on this node's machine.
     local_tokens: local_tokens::LocalTokens,
@@ -148,7 +148,7 @@ impl Access {
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),
-            unapproved_writes: UnauthorizedRequestLog::default(),
+            unapproved_writes: UnapprovedWrites::new(Arc::clone(&shared.state)),
             logins: LoginHistory::default(),
             local_tokens: local_tokens::LocalTokens::default(),
             public_passwords: public_passwords::PublicPasswords::new(Arc::clone(&shared.state)),

@@ -65,7 +65,7 @@ impl Services {
             &names::REFUSED,
             &[],
             self.access.unauthorized_requests.rejected_count()
-                + self.access.unapproved_writes.rejected_count(),
+                + self.access.unapproved_writes.log.rejected_count(),
         );
         let max = self.clients.request_stats.max_request_rate(clock::now());
         page.add_float(&names::BUSIEST_CLIENT, &[], max);

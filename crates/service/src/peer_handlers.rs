@@ -94,7 +94,7 @@ impl Services {
                 }
                 PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
                 PeerQuery::UnapprovedWrites {} => {
-                    encode_json(&self.access.unapproved_writes.recent_summaries())
+                    encode_json(&self.access.unapproved_writes.log.recent_summaries())
                 }
                 PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
                 PeerQuery::Logins {} => encode_json(&self.access.logins()),

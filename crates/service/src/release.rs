@@ -343,7 +343,7 @@ impl Releases {
             Some(self.log.propose(caller, command).await?)
         };
         if let (Some(Outcome::ApprovalMissing), Some(target)) = (outcome, recorded_target) {
-            self.access.record_unapproved_write(caller, &target);
+            self.access.unapproved_writes.record(caller, &target);
         }
         match outcome {
             Some(Outcome::Released(id)) => Ok(Some(id)),

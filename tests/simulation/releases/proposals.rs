@@ -67,6 +67,18 @@ impl Run {
     }
 
     pub(super) fn add_proposal(&mut self, author: User, mut intent: Intent, response: &Value, mode: Mode) {
+        if response["existing"] == true {
+            let repeated = self.open.iter_mut().find(|open| response["proposal"] == open.id);
+            if let Some(repeated) = repeated {
+                assert_eq!(
+                    repeated.author, author,
+                    "the proposal of another user was returned"
+                );
+                repeated.seen.push(self.model.versions.clone());
+            }
+            return;
+        }
+
         // A proposed deletion names the gray version that it deletes, even if the config is deleted first.
         if let Intent::Write(_) = intent {
             let after = self.model.versions_after(&intent);

@@ -37,7 +37,7 @@ impl Access {
 impl ClusterAccess<'_> {
     /// The unauthorized requests on all nodes, and the writes of applications that an approval rule has rejected.
     pub async fn cluster_rejected_requests(&self) -> ClusterUnauthorizedRequests {
-        let local_writes = self.access.unapproved_writes.recent_summaries();
+        let local_writes = self.access.unapproved_writes.log.recent_summaries();
         let (mut all, (writes, _silent)) = tokio::join!(
             self.cluster_unauthorized_requests(),
             self.collect_summaries(local_writes, PeerQuery::UnapprovedWrites {}),

@@ -1,20 +1,36 @@
 //! Records the writes of applications that an approval rule rejects. An application cannot propose a change, and often
 //! only logs the rejection, so operators would not notice it otherwise.
 
-use super::Access;
-use super::unauthorized_requests::UnauthorizedRequest;
+use std::sync::Arc;
+
+use super::unauthorized_requests::{UnauthorizedRequest, UnauthorizedRequestLog};
 use crate::base::caller::Caller;
 use domain::config::batch::BatchStep;
-use domain::state::Command;
+use domain::state::{Command, Reader};
 
-impl Access {
+/// The rejected writes on this node. They have a log of their own, so that they neither evict unauthorized requests nor
+/// block the authentication switch.
+#[derive(Debug)]
+pub struct UnapprovedWrites {
+    state: Arc<Reader>,
+    pub(crate) log: UnauthorizedRequestLog,
+}
+
+impl UnapprovedWrites {
+    pub(super) fn new(state: Arc<Reader>) -> UnapprovedWrites {
+        UnapprovedWrites {
+            state,
+            log: UnauthorizedRequestLog::default(),
+        }
+    }
+
     /// Whether any write can be rejected by an approval rule, so that [`Caller::application_write`] must be set.
-    pub fn records_unapproved_writes(&self) -> bool {
+    pub fn is_recording(&self) -> bool {
         self.state.has_approval_rules()
     }
 
     /// Records that an approval rule has rejected a write to `target`, if the caller is an application.
-    pub(crate) fn record_unapproved_write(&self, caller: &Caller, target: &str) {
+    pub(crate) fn record(&self, caller: &Caller, target: &str) {
         let Some((write, from)) = caller.application_write.as_ref().zip(caller.address) else {
             return;
         };
@@ -26,7 +42,7 @@ impl Access {
             operation: (write.method, &write.request),
         };
         let reason = format!("an approval rule covers {target}");
-        self.unapproved_writes.record_rejected(&request, &reason);
+        self.log.record_rejected(&request, &reason);
     }
 }
 
