@@ -131,7 +131,9 @@ impl Run {
         let patch = pick(&mut self.random, &[0, 0, 1]);
         let version = format!("1.{minor}.{patch}");
         // The registry refuses to make a withdrawn version the latest in this way.
-        if entry == Entry::FixedServer && self.withdrawn.contains(&(entry, version.clone())) {
+        let stored = self.registry.stored_versions(entry).await;
+        let is_withdrawn = stored.rolled_back.contains(&version) || stored.offline.contains(&version);
+        if entry == Entry::FixedServer && is_withdrawn {
             return;
         }
         self.release(PROD, entry, &version).await;
@@ -146,7 +148,8 @@ impl Run {
         let Some(latest) = self.registry.served(PROD, entry).await else {
             return;
         };
-        versions.retain(|version| *version != latest.version);
+        let rolled_back = self.registry.stored_versions(entry).await.rolled_back;
+        versions.retain(|version| !rolled_back.contains(version));
         versions.retain(|version| !self.withdrawn.contains(&(entry, version.clone())));
         versions.retain(|version| compare(version, &latest.version).is_lt());
         let Some(earlier) = versions.last() else {
@@ -172,9 +175,14 @@ impl Run {
         for entry in Entry::ALL {
             before.insert(entry, self.registry.served(PROD, entry).await);
         }
+        let cards = self.registry.stored_versions(Entry::Agent).await.online;
         let plan = self.registry.promote(pattern).await;
         self.verdict.trace.push(format!("promote {pattern}\n{plan}"));
 
+        let has_new_card = self.registry.stored_versions(Entry::Agent).await.online != cards;
+        if has_new_card && pattern != Entry::Agent.qualified_name() {
+            return Err("A6: an agent card is copied without confirmation".to_owned());
+        }
         let names = self.registry.mcp_server_names(PROD).await;
         if BTreeSet::from_iter(&names).len() < names.len() {
             return Err(format!(
@@ -234,14 +242,12 @@ impl Run {
         }
 
         match entry {
-            Entry::RegisteredServer => {}
-            Entry::FixedServer | Entry::Agent if pattern != entry.qualified_name() => {
+            Entry::RegisteredServer | Entry::Agent => {}
+            Entry::FixedServer if pattern != entry.qualified_name() => {
                 return Err(format!(
                     "A6: {entry:?} is delivered as {delivered:?} without confirmation"
                 ));
             }
-            // The agent may already run in production.
-            Entry::Agent => {}
             Entry::FixedServer => {
                 let response = self.registry.query(PROD, entry).await.unwrap_or_default();
                 let address = format!("10.0.0.1:{}", response["directEndpoint"]["port"]);
@@ -274,7 +280,12 @@ impl Run {
             let mut lines = plan.lines().filter(|line| !is_config(line));
             lines.any(|line| texts.iter().all(|text| line.contains(text)))
         };
-        let version = after.map_or("", |served| &served.version);
+        // A promoted version of an application is marked as the latest, but is served only once it runs.
+        let marked = self.registry.stored_versions(entry).await.latest;
+        let version = marked
+            .as_deref()
+            .or(after.map(|served| served.version.as_str()))
+            .unwrap_or_default();
         if has_changed && !names([entry.name(), version]) {
             return Err(format!(
                 "A3: the plan does not name version {version} of {entry:?}"
@@ -285,7 +296,7 @@ impl Run {
         };
         let is_promoted = after.is_some_and(|after| match entry {
             Entry::Prompt | Entry::FixedServer => after.content == source.content,
-            Entry::RegisteredServer | Entry::Agent => after.version == source.version,
+            Entry::RegisteredServer | Entry::Agent => version == source.version,
         });
         if !is_promoted && !names([entry.name(), "not copied"]) {
             return Err(format!("A3: the plan does not say that it holds back {entry:?}"));

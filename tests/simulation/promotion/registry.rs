@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
+use domain::ai::promotion::SummaryVersions;
 use engine::settings::Settings;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;
@@ -326,23 +327,44 @@ impl Registry {
     }
 
     pub(super) async fn mcp_server_names(&self, namespace: &str) -> Vec<String> {
-        let params = [
-            ("tenant", namespace),
-            ("group", "mcp-server-versions"),
-            ("dataId", ""),
-            ("search", "blur"),
-            ("pageNo", "1"),
-            ("pageSize", "100"),
-        ];
-        let query = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs(params)
-            .finish();
-        let request = Request::get(format!("/v1/cs/configs?{query}")).body(Bytes::new());
-        let response = exchange(with_node(|node| node.connect()), request.expect("a request")).await;
-        let page: Value = serde_json::from_slice(response.body()).expect("a page");
-        let summaries = page["pageItems"].as_array().expect("configs").iter();
-        summaries.map(|summary| summary["appName"].to_string()).collect()
+        let summaries = stored_summaries(namespace, "mcp-server-versions").await;
+        summaries.into_iter().map(|summary| summary.name).collect()
     }
+
+    /// What production stores about the versions of an MCP server or agent; empty for anything else.
+    pub(super) async fn stored_versions(&self, entry: Entry) -> SummaryVersions {
+        let group = if entry.is_mcp_server() {
+            "mcp-server-versions"
+        } else {
+            "agent"
+        };
+        let mut summaries = stored_summaries(PROD, group).await.into_iter();
+        summaries
+            .find(|summary| summary.name == entry.name())
+            .unwrap_or_default()
+    }
+}
+
+async fn stored_summaries(namespace: &str, group: &str) -> Vec<SummaryVersions> {
+    let params = [
+        ("tenant", namespace),
+        ("group", group),
+        ("dataId", ""),
+        ("search", "blur"),
+        ("pageNo", "1"),
+        ("pageSize", "100"),
+    ];
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(params)
+        .finish();
+    let request = Request::get(format!("/v1/cs/configs?{query}")).body(Bytes::new());
+    let response = exchange(with_node(|node| node.connect()), request.expect("a request")).await;
+    let page: Value = serde_json::from_slice(response.body()).expect("a page");
+    let configs = page["pageItems"].as_array().expect("configs").iter();
+    let contents = configs.map(|config| config["content"].as_str().expect("content"));
+    contents
+        .map(|content| SummaryVersions::parse(content).expect("a summary"))
+        .collect()
 }
 
 async fn register(namespace: &str, group: &str, service: &str, port: u16) {

@@ -281,11 +281,12 @@ impl<'a> ServerPromotion<'a> {
         };
         let result = merge_into_target(&mut configs, target, rule);
         if existing.differs_from(&configs) {
-            self.notes.push(format!(
-                "~ {}: {}",
-                source.label,
-                describe_result(&result, &addresses)
-            ));
+            let mut line = format!("~ {}: {}", source.label, describe_result(&result, &addresses));
+            let needs_providers = source.is_registered && target.entry.kind == EntryKind::McpServer;
+            if needs_providers && result.latest != target.versions.latest {
+                line.push_str(&format!("; clients get that version once it runs in {}", self.to));
+            }
+            self.notes.push(line);
         }
         self.report_kept_states(source, &result);
         Ok(configs)
