@@ -179,7 +179,9 @@ impl Registry {
                     ("endpointSpecification", &address),
                     ("latest", "true"),
                 ];
-                send_ok(method, "/v3/admin/ai/mcp", &params).await;
+                // A version that was rolled back or taken offline cannot become the latest this way.
+                let (status, body) = send(method, "/v3/admin/ai/mcp", &params).await;
+                assert!([200, 409].contains(&status), "{body}");
             }
             Entry::Agent => {
                 if !self
