@@ -147,6 +147,10 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("export r-nacos nosuch/file", "nosuch"),
     ("user add nacos", "nacos"),
     ("user delete nosuch", "nosuch"),
+    ("user lock nosuch", "nosuch"),
+    ("user unlock nosuch", "nosuch"),
+    ("token add a --role a --days 0", "1 to 3650 days"),
+    ("token rm nosuch", "nosuch"),
     ("user reset-password nosuch", "nosuch"),
     ("role add a nosuch", "nosuch"),
     ("role remove nosuch nacos --must-exist", "nosuch"),
@@ -168,7 +172,7 @@ const LASTING_INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=app\
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
-    permission list, cluster status, completions, man, version, secret ls, secret new-key, config gray ls";
+    permission list, token ls, whoami, cluster status, completions, man, version, secret ls, secret new-key, config gray ls";
 
 #[test]
 fn commands_without_effect_fail() {

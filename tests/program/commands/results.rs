@@ -333,7 +333,7 @@ fn access_commands_have_the_same_results_locally_and_remotely() {
     );
     server
         .run_without_settings(&as_ann)
-        .assert_exit(1, "required permission");
+        .assert_exit(1, "missing permission: role ROLE_ADMIN");
     for (command, local) in commands.iter().zip(local) {
         let remote = run(command);
         assert_eq!(
