@@ -3,7 +3,6 @@
 import contextlib
 import re
 from pathlib import Path
-from urllib.parse import urlencode
 
 import apps
 import testkit
@@ -89,8 +88,8 @@ class Site(contextlib.ExitStack):
     def start_dubbo(self, role: str, name: str) -> Client:
         """Starts an application in `prod`. In this mode, a consumer finds providers only through configs."""
         first, *others = self.addresses
-        parameters = {"backup": ",".join(others), "namespace": "prod", "username": "shop", "password": self.password}
-        registry = f"nacos://{first}?{urlencode(parameters, safe=',:')}"
+        # Dubbo does not decode the parameters of an address.
+        registry = f"nacos://{first}?backup={','.join(others)}&namespace=prod&username=shop&password={self.password}"
         options = ["-Ddubbo.application.register-mode=instance", "-Ddubbo.application.metadata-type=remote"]
         scratch = self.scratch(name)
         java, *arguments = DUBBO.java(scratch)
