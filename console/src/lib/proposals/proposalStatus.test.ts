@@ -38,7 +38,7 @@ const proposal = (changes: Partial<Proposal>): Proposal => ({
     isApproved: false,
     isOutdated: false,
     canPublish: true,
-    canApprove: true,
+    canApprove: false,
     approverRoles: [],
   },
   ...changes,
