@@ -12,8 +12,11 @@ const SHOWN = [
   'crates/service/src',
   ...[
     'access',
+    'ai/copy.rs',
+    'ai/entry_copy.rs',
     'ai/prompts_and_skills.rs',
     'ai/skill.rs',
+    'application_data.rs',
     'archive',
     'config',
     'kinds/document.rs',

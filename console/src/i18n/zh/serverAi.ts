@@ -23,16 +23,15 @@ export const aiMessages: Record<string, string> = {
   'the remote registry does not support prompts and skills': '对方注册中心不支持提示词和技能',
   'cluster-specific settings are not copied; configure them again in the target': '每个集群各自独立，请重新设置',
   'another MCP server in this namespace has the same name': '该命名空间中已有同名的 MCP 服务',
-  'another MCP server in this namespace has the same name: update that server instead':
-    '该命名空间中已有同名的 MCP 服务：请改为更新那个服务',
+  '{}: update that server instead': '{1}，请改为更新该服务',
   'MCP server {} already exists with the ID {}': 'MCP 服务 {1} 已存在，其 ID 为 {2}',
-  'MCP server {} already exists in the other registry with the ID {}': 'MCP 服务 {1} 已存在于对方注册中心，其 ID 为 {2}',
+  'MCP server {} already exists in the other registry with the ID {}':
+    'MCP 服务 {1} 已存在于对方注册中心，其 ID 为 {2}',
   'MCP server {} is not copied between namespaces, because {}; to copy it, name {} in `rnacos config promote` or `rnacos import zip --entry`':
     'MCP 服务 {1} 不会跨命名空间复制，因为{2}；如需复制，请在 `rnacos config promote` 或 `rnacos import zip --entry` 中指明 {3}',
   'agent {} is not copied between namespaces, because {}; to copy it, name {} in `rnacos config promote` or `rnacos import zip --entry`':
     '智能体 {1} 不会跨命名空间复制，因为{2}；如需复制，请在 `rnacos config promote` 或 `rnacos import zip --entry` 中指明 {3}',
-  'it has the address {}': '它带有地址 {1}',
-  'it has the addresses {}': '它带有地址 {1}',
+  'it has the {} {}': '它带有地址 {2}',
   'applications register it': '它由应用注册',
   'the config of its version {} is not included': '未包含其版本 {1} 的配置',
   'MCP server {} is left unchanged, because {} in the target': 'MCP 服务 {1} 保持不变，因为在目标端{2}',
@@ -43,7 +42,8 @@ export const aiMessages: Record<string, string> = {
   'an application has released version {}': '应用已发布版本 {1}',
   'the version was taken offline in the target': '该版本已在目标端下线',
   'the label {} was moved back in the target': '标签 {1} 已在目标端被移回',
-  'Dubbo applications write this config in each namespace, so it is not copied': '该配置由 Dubbo 应用在各个命名空间中自行写入，因此不会复制',
+  'Dubbo applications write this config in each namespace, so it is not copied':
+    '该配置由 Dubbo 应用在各个命名空间中自行写入，因此不会复制',
   'namespace {} has several MCP servers named {}, and clients get the one with the ID {}: delete the other with `rnacos config rm {} -g {} -n {}`':
     '命名空间 {1} 中有多个名为 {2} 的 MCP 服务，客户端获取到的是 ID 为 {3} 的那个：请用 `rnacos config rm {4} -g {5} -n {6}` 删除另一个',
   'no draft version exists': '没有草稿',
@@ -78,4 +78,9 @@ export const aiMessages: Record<string, string> = {
   'SKILL.md, line {}: {}': 'SKILL.md 第 {1} 行：{2}',
   'the name {} must have 1 to {} lower-case letters, digits and single hyphens':
     '名称 {1} 须为 1 到 {2} 个小写字母、数字或单个连字符',
+  'the version is not a semantic version such as 1.0.0': '该版本不是语义化版本号，例如 1.0.0',
+  'the author, message and description must each have at most {} characters':
+    '作者、提交说明和描述均不能超过 {1} 个字符',
+  'the prompt template exceeds {} KiB': '提示词模板超过 {1} KiB',
+  'SKILL.md declares a different name: {}': 'SKILL.md 声明了另一个名称：{1}',
 };
