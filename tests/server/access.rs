@@ -411,7 +411,7 @@ async fn scripts_authenticate_with_api_tokens() {
             == 400
     );
     assert!(
-        post_with_token(&server, tokens, &make("ci", "no-such-role"), &admin)
+        post_with_token(&server, tokens, &make("ci", "control%07character"), &admin)
             .await
             .status
             == 400
