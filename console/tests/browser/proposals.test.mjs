@@ -509,8 +509,10 @@ test('a proposal that weakens a rule offers emergency publishing and reports whe
   });
   await at.server.guard(namespaceId, [{ ...GUARDED[0], approvals: 5 }]);
   await at.server.allowEmergencies('nacos');
-  const propose = reason => proposer(at.server.token)({ reason, rules: { namespaceId, rules: GUARDED } });
-  const [first, second] = [await propose('fewer'), await propose('fewer, too')];
+  const propose = more => proposer(at.server.token)({ ...more, rules: { namespaceId, rules: GUARDED } });
+  const first = await propose({ reason: 'fewer' });
+  // Without its own schedule, the server would return the first proposal again.
+  const second = await propose({ reason: 'fewer, later', atMs: Date.now() + 3_600_000 });
   const { page, wrong } = await visit(at, `proposals/${first}`);
   await page.getByText(/too few (administrators|users) can approve/i).waitFor();
   await page.getByRole('button', { name: 'Emergency publish…' }).click();
