@@ -28,6 +28,7 @@ mod password_verification;
 pub mod permission_recheck;
 mod permissions;
 pub mod public_passwords;
+mod rejection_reasons;
 mod removals;
 mod removed_accounts;
 pub mod secret_permissions;

@@ -136,5 +136,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<EffectivePermissions>();
 
     /// Returns the name, roles and permissions of the caller.
-    Get "/v3/console/rnacos/access/whoami" getCaller => v3_json::<CallerJson>();
+    Get "/v3/console/rnacos/access/whoami" getCaller {
+        Optional "accessToken": String, "The token of the caller, unless it is sent in a header.";
+    } => v3_json::<CallerJson>();
 };

@@ -97,7 +97,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
             http_port: node.http_port(),
             cluster: node.short_cluster_id(),
             health_checks: services.naming.registry.health_checks().to_string(),
-            permissions: (!is_administrator).then(|| access.permission_rules(&who)),
+            permissions: (!is_administrator).then(|| access.describe_identity(&who).permissions),
             cluster_name: node.cluster.title.as_deref(),
             cluster_colour: node.cluster.colour.as_deref(),
         };

@@ -41,7 +41,7 @@ pub struct AccessDecision {
 
 impl Access {
     /// The permissions of a client's roles.
-    pub fn permission_rules(&self, who: &Identity) -> Vec<PermissionRule> {
+    fn permission_rules(&self, who: &Identity) -> Vec<PermissionRule> {
         let directory = self.user_directory();
         let roles: Vec<&str> = who.roles(&directory).collect();
         let of_roles = directory.permissions().filter(|(role, ..)| roles.contains(role));
