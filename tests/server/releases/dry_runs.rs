@@ -109,7 +109,9 @@ fn strip_dry_run_syntax_errors(predicted: &mut Value, real: &Value) {
             unmatched.remove(position);
             return true;
         }
-        !warning.as_str().is_some_and(|text| text.contains("no valid JSON"))
+        !warning
+            .as_str()
+            .is_some_and(|text| text.contains("no valid JSON"))
     });
 }
 

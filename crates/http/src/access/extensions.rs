@@ -12,6 +12,7 @@ use domain::access::{Kind, Resource};
 use domain::api::access::CreatedApiTokenJson;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
+use rnacos_service::access::effective_permissions::describe_identity;
 use rnacos_service::access::{ApiArea, Identity};
 
 #[rustfmt::skip]
@@ -165,6 +166,6 @@ fn describe_caller(call: Call<'_>) -> Result<HandlerOutput> {
             Identity::Anonymous => access.token_identity(token.as_deref(), from).await,
             who => who,
         };
-        Ok(access.describe_identity(&who))
+        Ok(describe_identity(&access, &who))
     })
 }

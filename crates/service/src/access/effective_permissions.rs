@@ -53,29 +53,6 @@ impl Access {
         rules.collect()
     }
 
-    /// A client's own name, roles and permissions.
-    pub fn describe_identity(&self, who: &Identity) -> CallerJson {
-        let directory = self.user_directory();
-        let (kind, name) = match who {
-            Identity::Anonymous => (CallerKind::Anonymous, ""),
-            Identity::User(name) => (CallerKind::User, &**name),
-            Identity::Token(name) => (CallerKind::Token, token_name_of(name)),
-            Identity::OidcClient(_) => (CallerKind::OidcClient, who.name()),
-            Identity::Server | Identity::LocalCli | Identity::RegistrySync => {
-                (CallerKind::Operator, who.name())
-            }
-        };
-        let token = directory.token(name).filter(|_| kind == CallerKind::Token);
-        CallerJson {
-            kind,
-            name: name.to_owned(),
-            expires_ms: token.map(|token| token.expires_ms),
-            is_administrator: self.is_administrator(who),
-            roles: who.roles(&directory).map(str::to_owned).collect(),
-            permissions: self.permission_rules(who),
-        }
-    }
-
     /// Permissions of a user, and whether they allow access to `resource`.
     pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
         let directory = self.user_directory();
@@ -107,5 +84,26 @@ impl Access {
             }),
             roles,
         }
+    }
+}
+
+/// A client's own name, roles and permissions.
+pub fn describe_identity(access: &Access, who: &Identity) -> CallerJson {
+    let directory = access.user_directory();
+    let (kind, name) = match who {
+        Identity::Anonymous => (CallerKind::Anonymous, ""),
+        Identity::User(name) => (CallerKind::User, &**name),
+        Identity::Token(name) => (CallerKind::Token, token_name_of(name)),
+        Identity::OidcClient(_) => (CallerKind::OidcClient, who.name()),
+        Identity::Server | Identity::LocalCli | Identity::RegistrySync => (CallerKind::Operator, who.name()),
+    };
+    let token = directory.token(name).filter(|_| kind == CallerKind::Token);
+    CallerJson {
+        kind,
+        name: name.to_owned(),
+        expires_ms: token.map(|token| token.expires_ms),
+        is_administrator: access.is_administrator(who),
+        roles: who.roles(&directory).map(str::to_owned).collect(),
+        permissions: access.permission_rules(who),
     }
 }
