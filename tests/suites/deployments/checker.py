@@ -96,8 +96,9 @@ class Checker:
     def check_subscriber(self, entry: Entry, is_after_restore: bool) -> None:
         key = str(entry)
         served = self.served[key]
-        # The SDKs do not report that an MCP server or agent is gone.
-        if served == NOT_FOUND and isinstance(entry, ServerEntry):
+        # The SDKs do not report that an MCP server or agent is gone, and Python cannot subscribe to a missing one.
+        is_missing = served == NOT_FOUND and isinstance(entry, ServerEntry)
+        if is_missing and self.checked[key] == 0:
             return
 
         deadline = time.monotonic() + SUBSCRIBER_SECONDS
@@ -109,7 +110,7 @@ class Checker:
             self.checked[key] = len(notifications)
 
             last = parse(entry, notifications[-1])
-            if last.value == served.value and last in entry.allowed():
+            if is_missing or (last.value == served.value and last in entry.allowed()):
                 return
             may_miss_return = entry.kind == "agent" and self.consumer.language == "java"
             if may_miss_return and is_cached(served, [parse(entry, one) for one in notifications]):

@@ -98,7 +98,7 @@ class Group:
         self.report = report
         self.processes = processes
         self.node = processes.node
-        self.scenarios = parallel(lambda seed: Scenario(seed, processes), seeds, 4)
+        self.scenarios = [Scenario(seed, processes) for seed in seeds]
 
     def run(self) -> None:
         before_restart, before_restore, after_restore = STEP_COUNTS
@@ -152,6 +152,16 @@ class Group:
 
 def run_group(report: Report, binary: Path, languages: list[sdks.Sdk], seeds: range) -> None:
     began = time.monotonic()
+    try:
+        passed = run_seeds(report, binary, languages, seeds)
+    except Exception as error:
+        report.suite.expect(False, f"seeds {seeds.start}..{seeds.stop} were aborted: {describe(error)}")
+    else:
+        report.suite.say(f"seeds {seeds.start}..{seeds.stop}: {passed} passed in {time.monotonic() - began:.0f} s")
+
+
+def run_seeds(report: Report, binary: Path, languages: list[sdks.Sdk], seeds: range) -> int:
+    """Returns the number of seeds that have passed."""
     folder = report.suite.folder / f"seeds-{seeds.start}"
     with contextlib.ExitStack() as stack:
         node = stack.enter_context(SharedNode(binary, folder / "node").start())
@@ -162,8 +172,7 @@ def run_group(report: Report, binary: Path, languages: list[sdks.Sdk], seeds: ra
         stack.callback(java.close)
         group = Group(report, Processes(node, python, java, folder / "node.backup"), seeds)
         group.run()
-    seconds = time.monotonic() - began
-    report.suite.say(f"seeds {seeds.start}..{seeds.stop}: {len(group.scenarios)} passed in {seconds:.0f} s")
+    return len(group.scenarios)
 
 
 def parse_seeds(text: str) -> range:
