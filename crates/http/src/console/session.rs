@@ -8,7 +8,7 @@ use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use crate::{cookie, guard};
 use engine::error::Result;
-use rnacos_service::access::effective_permissions::PermissionRule;
+use rnacos_service::access::effective_permissions::{PermissionRule, describe_identity};
 use rnacos_service::access::sso::LoginMethods;
 use rnacos_service::access::user_list::NoRoleNotice;
 use rnacos_service::access::{AccessRequirement, ApiArea, Credentials, Identity};
@@ -97,7 +97,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
             http_port: node.http_port(),
             cluster: node.short_cluster_id(),
             health_checks: services.naming.registry.health_checks().to_string(),
-            permissions: (!is_administrator).then(|| access.describe_identity(&who).permissions),
+            permissions: (!is_administrator).then(|| describe_identity(access, &who).permissions),
             cluster_name: node.cluster.title.as_deref(),
             cluster_colour: node.cluster.colour.as_deref(),
         };
