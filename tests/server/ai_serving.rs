@@ -266,6 +266,35 @@ async fn rollback_records_the_served_version_although_it_is_not_marked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn deleted_version_returns_as_rolled_back_unless_the_whole_entry_was_deleted() {
+    for (kind, path) in [(Kind::McpServer, "/mcp"), (Kind::Agent, "/a2a")] {
+        let mut entry = Entry::open(kind).await;
+        let bad_version = [("version", "1.1.0")];
+        let _good = entry.deploy("1.0.0", true).await;
+        let _bad = entry.deploy("1.1.0", true).await;
+
+        entry.request("DELETE", path, &bad_version).await.assert_ok();
+        let _restarted = entry.deploy("1.1.0", true).await;
+        assert_eq!(entry.versions_with("rolledBack").await, ["1.1.0"]);
+        entry.expect_served("1.0.0").await;
+
+        entry.request("DELETE", path, &bad_version).await.assert_ok();
+        assert_eq!(entry.put_as_latest("1.1.0").await, 200);
+        assert_eq!(entry.versions_with("marked").await, ["1.0.0"]);
+        entry.set_latest("1.1.0").await;
+        entry.expect_served("1.1.0").await;
+
+        entry.request("DELETE", path, &[]).await.assert_ok();
+        let _recreated = [
+            entry.deploy("1.0.0", true).await,
+            entry.deploy("1.1.0", true).await,
+        ];
+        assert_eq!(entry.versions_with("marked").await, ["1.1.0"]);
+        entry.server.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn fixed_address_counts_as_running() {
     let mut entry = Entry::open(Kind::McpServer).await;
     let specification = mcp_specification("1.0.0", true).to_string();

@@ -293,6 +293,25 @@ fn named_promotion_and_undo_keep_what_runs_in_the_target() {
 }
 
 #[test]
+fn put_reports_that_a_deleted_version_counts_as_rolled_back() {
+    let site = Site::start();
+    for version in ["1.0.0", "1.1.0"] {
+        site.put_maps("prod", version, "maps.example");
+        site.put_travel("prod", version, "travel.example");
+    }
+    for (command, name, file) in [("mcp", "maps", "server"), ("agent", "travel", "card")] {
+        site.run(&format!("{command} rm {name} --release 1.1.0 -n prod"));
+        let output = site.run(&format!("{command} put {file} -n prod"));
+        assert_contains(&output, "as a rolled-back version");
+        assert_contains(&output, &format!("rnacos {command} set-latest"));
+        assert_eq!(
+            site.json(&format!("{command} get {name} -n prod"))["version"],
+            "1.0.0"
+        );
+    }
+}
+
+#[test]
 fn restore_and_import_keep_later_releases_and_rollbacks() {
     let site = Site::start();
     site.deploy_weather("prod", "1.0.0");

@@ -14,7 +14,7 @@ use crate::output::warn;
 use crate::{CommandResult, Context, Failure, release_report};
 use client::{ClientError, ReleaseOptions, ReleaseResult};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
-use domain::ai::{JsonObject, mcp, string_field};
+use domain::ai::{JsonObject, mcp, string_field, summary};
 use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
@@ -207,6 +207,11 @@ pub(super) async fn put(
         change.send(&mut context, &way.message, &route).await?.1
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
+    let may_be_replaced = before.is_some() && route == ReleaseOptions::default();
+    if may_be_replaced && is_stored_as_rolled_back(&mut context, kind, &document, place).await {
+        output.push_str(" as a rolled-back version");
+        return Ok(release_report::release_output(&context, output, &released));
+    }
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
     let is_draft = document.parts.get("createDraft") == Some(&Value::Bool(true));
     if is_latest && !is_draft && route == ReleaseOptions::default() {
@@ -214,6 +219,36 @@ pub(super) async fn put(
             .push_str(&not_running_hint(&mut context, kind, &document.name, &document.version, place).await?);
     }
     Ok(release_report::release_output(&context, output, &released))
+}
+
+/// Whether the server has stored a version as rolled back, which it does with one that was deleted earlier. The release
+/// has succeeded by then, so a failed query must not fail the command.
+async fn is_stored_as_rolled_back(
+    context: &mut Context,
+    kind: AiEntryKind,
+    document: &McpOrAgentVersion,
+    place: &NamespaceTarget,
+) -> bool {
+    if kind == AiEntryKind::Agent {
+        let versions = agent_versions(context, &document.name, place).await;
+        let mut listed = versions.iter().flatten().flatten();
+        return listed.any(|it| it["version"] == *document.version && it["rolledBack"] == true);
+    }
+
+    let params = [
+        ("namespaceId", place.namespace.as_str()),
+        ("mcpName", &document.name),
+        ("version", &document.version),
+    ];
+    let server = context
+        .client
+        .request_extension(Method::GET, "/v3/admin/ai/mcp", &params)
+        .await;
+    server.is_ok_and(|server| {
+        server["versionDetail"]
+            .as_object()
+            .is_some_and(summary::is_rolled_back)
+    })
 }
 
 /// The versions of an agent; `None` if it does not exist.

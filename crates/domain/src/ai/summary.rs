@@ -32,7 +32,7 @@ pub(super) fn latest_version(summary: &JsonObject) -> Option<&str> {
 
 /// The highest version, unless it was rolled back. The search then continues at the target of that rollback, because
 /// the operator has skipped the versions in between.
-fn highest_accepted_version(summary: &JsonObject) -> Option<&str> {
+pub fn highest_accepted_version(summary: &JsonObject) -> Option<&str> {
     let mut descending = Vec::from_iter(details(summary));
     descending
         .sort_by_cached_key(|(version, _)| std::cmp::Reverse((Version::parse_lenient(version), *version)));
@@ -84,6 +84,18 @@ pub fn record_rollback(summary: &mut JsonObject, target: &str, in_use: &[&str]) 
         if version == target {
             detail.remove(ROLLED_BACK_TO_FIELD);
         } else if replaced.contains(&version) {
+            detail.insert(ROLLED_BACK_TO_FIELD.to_owned(), target.into());
+        }
+    }
+}
+
+/// Records that the online version `version` was rolled back in favor of `target`.
+pub fn set_rolled_back(summary: &mut JsonObject, version: &str, target: &str) {
+    let all = summary
+        .get_mut(VERSION_DETAILS_FIELD)
+        .and_then(Value::as_array_mut);
+    for detail in all.into_iter().flatten().filter_map(Value::as_object_mut) {
+        if string_field(detail, "version") == Some(version) {
             detail.insert(ROLLED_BACK_TO_FIELD.to_owned(), target.into());
         }
     }

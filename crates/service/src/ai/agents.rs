@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::serving::{AddressSource, ReadTransport, VersionCatalog, VersionSelection, VersionStatus};
 use super::store::{
-    AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict, rolled_back_error,
+    AiConfigDocument, AiStore, ai_rejection_error, check_version, deleted_version_warning, retry_on_conflict,
+    rolled_back_error,
 };
 use crate::base::caller::Caller;
 use crate::naming::{ServiceName, ServiceRegistry};
@@ -128,15 +129,16 @@ impl Agents {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
         retry_on_conflict(|| async move {
-            let release = match self.agent_summary(&new.namespace, name) {
+            match self.agent_summary(&new.namespace, name) {
                 Some(_) if !new.is_by_client => {
                     let text = format!("agent {name} already exists: update it instead");
-                    return Err(ai_rejection_error(AiRejection::Exists, text));
+                    Err(ai_rejection_error(AiRejection::Exists, text))
                 }
-                Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
-                known => self.plan_release(new, card, known, caller)?,
-            };
-            self.store.releases.execute(caller, release).await
+                Some((_, summary)) if summary.versions().any(|found| found == version) => {
+                    self.store.releases.execute(caller, Release::default()).await
+                }
+                known => self.publish_version(new, card, known, caller).await,
+            }
         })
         .await
     }
@@ -166,8 +168,7 @@ impl Agents {
                     summary::record_rollback(&mut known.1.0, version, &agent.versions_in_use()?);
                 }
             }
-            let release = self.plan_release(new, card, Some(known), caller)?;
-            self.store.releases.execute(caller, release).await
+            self.publish_version(new, card, Some(known), caller).await
         })
         .await
     }
@@ -215,11 +216,43 @@ impl Agents {
         Ok(card)
     }
 
+    async fn publish_version(
+        &self,
+        new: &AgentRelease,
+        card: &JsonObject,
+        known: Option<(Arc<Entry>, AgentSummary)>,
+        caller: &Caller,
+    ) -> Result<ReleaseResult> {
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
+        let key = ConfigKey::new(
+            &new.namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
+        let replacement = match &known {
+            Some((entry, summary)) if summary.versions().all(|listed| listed != version) => {
+                self.store.replacement_of_deleted_version(entry, key).await?
+            }
+            _ => None,
+        };
+
+        let release = self.plan_release(new, card, known, replacement.as_deref(), caller)?;
+        let mut released = self.store.releases.execute(caller, release).await?;
+        if replacement.is_some() {
+            released
+                .warnings
+                .push(deleted_version_warning("agent", "agent", name, version));
+        }
+        Ok(released)
+    }
+
+    /// With `rolled_back_to`, the version is stored as rolled back.
     fn plan_release(
         &self,
         release: &AgentRelease,
         card: &JsonObject,
         known: Option<(Arc<Entry>, AgentSummary)>,
+        rolled_back_to: Option<&str>,
         caller: &Caller,
     ) -> Result<Release> {
         let namespace = &release.namespace;
@@ -249,7 +282,11 @@ impl Agents {
             );
             return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
         }
-        summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
+        let as_latest = release.as_latest && rolled_back_to.is_none();
+        summary.release_version(card, &registration_type, as_latest, clock::wall_ms());
+        if let Some(target) = rolled_back_to {
+            summary::set_rolled_back(&mut summary.0, version, target);
+        }
         let mut stored = card.clone();
         stored.insert(REGISTRATION_TYPE_FIELD.to_owned(), registration_type.into());
         let mut changes = Release::for_mcp_server_or_agent(namespace, name);

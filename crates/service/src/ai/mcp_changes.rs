@@ -8,7 +8,8 @@ use super::mcp::{McpServers, server_not_found, version_not_found};
 use super::mcp_updates::is_tool_report;
 use super::serving::VersionSelection as _;
 use super::store::{
-    AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict,
+    AiConfigDocument, ai_rejection_error, check_version, deleted_version_warning, referenced_service_key,
+    retry_on_conflict,
 };
 use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult};
@@ -79,8 +80,16 @@ impl McpServers {
             )));
         }
         let (server, released) = retry_on_conflict(|| async move {
-            let (server, release) = self.plan_release(new, name, how, caller)?;
-            Ok((server, self.store.releases.execute(caller, release).await?))
+            let replacement = self.replacement_if_deleted(new, name, how).await?;
+            let (server, release) = self.plan_release(new, name, how, replacement.as_deref(), caller)?;
+            let mut released = self.store.releases.execute(caller, release).await?;
+            if replacement.is_some() {
+                let version = mcp::specification_version(&server).unwrap_or_default();
+                released
+                    .warnings
+                    .push(deleted_version_warning("MCP server", "mcp", name, version));
+            }
+            Ok((server, released))
         })
         .await?;
         if caller.release_options.is_immediate() {
@@ -90,11 +99,37 @@ impl McpServers {
         Ok((server, released))
     }
 
+    /// If a release brings a deleted version back to clients, returns the version that has replaced it.
+    async fn replacement_if_deleted(
+        &self,
+        new: &McpRelease,
+        name: &str,
+        how: McpReleaseMode,
+    ) -> Result<Option<String>> {
+        if matches!(how, McpReleaseMode::Draft { .. }) || is_tool_report(new) {
+            return Ok(None);
+        }
+        let known = self.index.find(&new.namespace, name);
+        let Some((known, version)) = known.zip(mcp::specification_version(&new.server)) else {
+            return Ok(None);
+        };
+        check_version(version)?;
+        if known.summary.version_state(version).is_some() {
+            return Ok(None);
+        }
+
+        let data_id = mcp::version_data_id(known.id(), version);
+        let key = ConfigKey::new(&new.namespace, mcp::MCP_SERVER_GROUP, &data_id);
+        self.store.replacement_of_deleted_version(&known.entry, key).await
+    }
+
+    /// With `rolled_back_to`, the version is stored as rolled back.
     fn plan_release(
         &self,
         new: &McpRelease,
         name: &str,
         how: McpReleaseMode,
+        rolled_back_to: Option<&str>,
         caller: &Caller,
     ) -> Result<(JsonObject, Release)> {
         let namespace = &new.namespace;
@@ -139,16 +174,21 @@ impl McpServers {
             new.resources.is_some(),
             now_ms,
         );
+        let may_be_latest = rolled_back_to.is_none();
         match how {
             McpReleaseMode::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
             McpReleaseMode::Version => {
-                summary.release_version(&id, &server, mcp::is_marked_latest(&given), now_ms)
+                let as_latest = may_be_latest && mcp::is_marked_latest(&given);
+                summary.release_version(&id, &server, as_latest, now_ms)
             }
             McpReleaseMode::Server => summary.release_version(&id, &server, true, now_ms),
             McpReleaseMode::Change { as_latest } => {
                 let known = known.ok_or_else(|| server_not_found(namespace, name))?;
-                summary = self.apply_update(&known, &given, &server, as_latest)?;
+                summary = self.apply_update(&known, &given, &server, may_be_latest && as_latest)?;
             }
+        }
+        if let Some(target) = rolled_back_to {
+            summary::set_rolled_back(&mut summary.0, version, target);
         }
         let mut release = self.plan_version(new, &server, caller)?;
         let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &mcp::summary_data_id(&id));

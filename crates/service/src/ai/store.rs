@@ -8,16 +8,19 @@ use std::sync::Arc;
 
 use super::serving::VersionCatalogs;
 use crate::access::{AccessDenied, CallerPermissions};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
+use crate::base::error_mapping::table_read_error;
 use crate::base::replicated_log::ReplicatedLog;
 use crate::config::{Configs, PublishRequest, RawConfigName};
 use crate::naming::{ServiceName, ServiceRegistry};
 use crate::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
-use domain::config::VersionSelector;
+use domain::ai::summary;
 use domain::config::batch::BatchStepPrecondition;
-use domain::model::{ConfigKey, NamespaceId, Reason, ServiceKey, validate};
+use domain::config::{Entry, VersionSelector};
+use domain::model::{ConfigKey, NamespaceId, PageRequest, Reason, ServiceKey, validate};
 use engine::error::{AiRejection, Error, Result};
 
 /// Maximum number of attempts when a change conflicts with concurrent changes.
@@ -110,6 +113,30 @@ impl AiStore {
             .record_rejected(AccessDenied::NotAllowed);
     }
 
+    /// If the version whose config is `key` was deleted from the entry with this summary, returns the version that has
+    /// replaced it. A restarting provider or a pipeline releases the deleted version again. It is then stored as rolled
+    /// back: that keeps the withdrawal, and unlike a rejection, lets its providers register.
+    pub(super) async fn replacement_of_deleted_version(
+        &self,
+        stored_summary: &Entry,
+        key: ConfigKey,
+    ) -> Result<Option<String>> {
+        if !self.configs.state.has_deleted(&key) {
+            return Ok(None);
+        }
+        let state = Arc::clone(&self.configs.state);
+        let newest = PageRequest { number: 1, size: 1 };
+        let history = run_blocking(move || state.history(&key, newest)).await?;
+        let deletion = history.map_err(table_read_error)?.items.pop();
+        // An earlier deletion belongs to another entry of this name, which was deleted as a whole.
+        if deletion.is_none_or(|deletion| deletion.at_ms <= stored_summary.created_ms) {
+            return Ok(None);
+        }
+
+        let parsed = summary::parse_summary(&stored_summary.content).unwrap_or_default();
+        Ok(summary::highest_accepted_version(&parsed).map(str::to_owned))
+    }
+
     /// Adds a config publish step to the release.
     pub(super) fn add_publish_step(
         &self,
@@ -192,6 +219,14 @@ pub(super) fn rolled_back_error(noun: &str, command: &str, name: &str, version: 
          `rnacos {command} set-latest`"
     );
     ai_rejection_error(AiRejection::Exists, text)
+}
+
+/// The warning for the release of a deleted version; see [`AiStore::replacement_of_deleted_version`].
+pub(super) fn deleted_version_warning(noun: &str, command: &str, name: &str, version: &str) -> String {
+    format!(
+        "version {version} of {noun} {name} was deleted earlier, so it counts as rolled back: to mark it as the \
+         latest, use the console or `rnacos {command} set-latest`"
+    )
 }
 
 /// Validates an MCP server or agent version, which becomes part of Data IDs.
