@@ -425,6 +425,14 @@ fn agent_put_uses_registered_endpoints_and_does_not_undo_a_rollback() {
         "http://10.0.0.1:80"
     );
 
+    let before = send_request(&node, "GET", "/a2a/version/list?agentName=travel");
+    let output = put("1.0.0");
+    assert!(output.contains("already exists"), "{output}");
+    assert_eq!(
+        send_request(&node, "GET", "/a2a/version/list?agentName=travel"),
+        before
+    );
+
     run(dir, &["agent", "set-latest", "travel", "1.0.0"]);
     let output = put("1.1.0");
     assert!(output.contains("was rolled back"), "{output}");

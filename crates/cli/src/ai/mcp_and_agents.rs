@@ -158,8 +158,10 @@ pub(super) async fn put(
         _ => None,
     };
     let mut listed = agent_versions.iter().flatten();
-    let is_rolled_back = listed.any(|it| it["version"] == *document.version && it["rolledBack"] == true);
-    if is_rolled_back && !as_latest {
+    let known = listed.find(|it| it["version"] == *document.version);
+    // A pipeline repeats the command, so a known version must neither roll back nor undo a rollback.
+    let is_repetition = known.is_some() && !as_latest;
+    if is_repetition && known.is_some_and(|known| known["rolledBack"] == true) {
         let message =
             format!("{what} was rolled back, so nothing was changed; see `rnacos agent set-latest`");
         return Ok(release_report::release_output(
@@ -168,7 +170,7 @@ pub(super) async fn put(
             &ReleaseResult::default(),
         ));
     }
-    let is_latest = document.set_latest(before.as_deref(), as_latest);
+    let is_latest = !is_repetition && document.set_latest(before.as_deref(), as_latest);
     let parts: Vec<_> = document
         .parts
         .iter()
@@ -206,6 +208,10 @@ pub(super) async fn put(
         };
         change.send(&mut context, &way.message, &route).await?.1
     };
+    if is_repetition && released.proposal.is_none() {
+        let message = format!("{what} already exists, so the latest version stays the same");
+        return Ok(release_report::release_output(&context, message, &released));
+    }
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     let may_be_replaced = before.is_some() && route == ReleaseOptions::default();
     if may_be_replaced && is_stored_as_rolled_back(&mut context, kind, &document, place).await {

@@ -160,6 +160,13 @@ impl Agents {
                     let text = format!("agent {name} already has version {version} with different content");
                     return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
                 }
+                let asked_type = new.registration_type.trim();
+                let keeps_type =
+                    asked_type.is_empty() || asked_type.eq_ignore_ascii_case(registration_type(&stored));
+                let is_listed = known.1.versions().any(|listed| listed == version);
+                if is_listed && keeps_type && !new.as_latest {
+                    return self.store.releases.execute(caller, Release::default()).await;
+                }
                 if new.as_latest {
                     let agent = self.open_entry(&known.0).ok_or_else(|| agent_not_found(name))?;
                     if agent.catalog.is_rolled_back(version) {
