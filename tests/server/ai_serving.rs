@@ -295,6 +295,30 @@ async fn deleted_version_returns_as_rolled_back_unless_the_whole_entry_was_delet
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rollback_outlasts_taking_the_version_offline() {
+    let mut entry = Entry::open(Kind::McpServer).await;
+    let _providers = [
+        entry.deploy("1.0.0", true).await,
+        entry.deploy("1.1.0", true).await,
+    ];
+    entry.set_latest("1.0.0").await;
+
+    entry.withdraw("1.1.0").await;
+    entry
+        .request("POST", "/mcp/online", &[("version", "1.1.0")])
+        .await
+        .assert_ok();
+    assert_eq!(entry.versions_with("rolledBack").await, ["1.1.0"]);
+    entry.expect_served("1.0.0").await;
+
+    entry.withdraw("1.1.0").await;
+    entry.set_latest("1.1.0").await;
+    assert_eq!(entry.versions_with("rolledBack").await, [""; 0]);
+    entry.expect_served("1.1.0").await;
+    entry.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn fixed_address_counts_as_running() {
     let mut entry = Entry::open(Kind::McpServer).await;
     let specification = mcp_specification("1.0.0", true).to_string();

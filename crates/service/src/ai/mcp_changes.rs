@@ -486,16 +486,24 @@ impl McpServers {
                 summary::record_rollback(&mut summary.0, &version, &stored.versions_in_use()?);
             }
             if (from != to || wants_latest) && to == State::Online {
-                let is_newer = wants_latest
-                    || summary
-                        .latest_version()
-                        .is_none_or(|latest| version::compare(&version, latest).is_gt());
+                let latest = summary.latest_version();
+                // A version that was rolled back stays so, unless it is the only one to mark.
+                let keeps_rollback = !wants_latest && latest.is_some();
+                let rolled_back_to = summary
+                    .rollback_target(&version)
+                    .filter(|_| keeps_rollback)
+                    .map(str::to_owned);
+                let is_higher = latest.is_none_or(|latest| version::compare(&version, latest).is_gt());
+                let is_newer = wants_latest || (is_higher && rolled_back_to.is_none());
                 summary.release_version(
                     id,
                     &self.stored_specification(namespace, name, id, &version)?,
                     is_newer,
                     clock::wall_ms(),
                 );
+                if let Some(target) = rolled_back_to {
+                    summary::set_rolled_back(&mut summary.0, &version, &target);
+                }
             } else if from != to {
                 summary.hide_version(&version, to, clock::wall_ms());
                 if let Some(latest) = summary.latest_version().map(str::to_owned) {

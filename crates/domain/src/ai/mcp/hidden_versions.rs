@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{HIDDEN_VERSIONS_FIELD, MCP_SUMMARY_FIELDS, McpServerSummary};
 use crate::ai::prompts_and_skills::State;
+use crate::ai::summary::{ROLLED_BACK_TO_FIELD, VERSION_DETAILS_FIELD};
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
 
@@ -106,14 +107,26 @@ impl McpServerSummary {
         string_field(found, "release_date")
     }
 
+    /// If an online or offline version was rolled back, the version that replaced it.
+    pub fn rollback_target(&self, version: &str) -> Option<&str> {
+        let lists = [VERSION_DETAILS_FIELD, HIDDEN_VERSIONS_FIELD].into_iter();
+        let mut all = lists.flat_map(|list| array_field(&self.0, list));
+        let detail = all.find(|detail| detail["version"] == version)?;
+        detail[ROLLED_BACK_TO_FIELD].as_str()
+    }
+
     /// Adds a draft or offline version, or hides a published version from clients.
     pub fn hide_version(&mut self, version: &str, state: State, now_ms: i64) {
+        let rollback_target = self.rollback_target(version).map(Value::from);
         self.remove_hidden_version(version);
         if !self.remove_version(version) {
             self.0
                 .retain(|name, _| name == "name" || !MCP_SUMMARY_FIELDS.contains(&name.as_str()));
         }
-        let hidden = json!({"version": version, "status": state.as_str(), "release_date": format_utc_timestamp(now_ms)});
+        let mut hidden = json!({"version": version, "status": state.as_str(), "release_date": format_utc_timestamp(now_ms)});
+        if let Some(target) = rollback_target {
+            hidden[ROLLED_BACK_TO_FIELD] = target;
+        }
         match self
             .0
             .get_mut(HIDDEN_VERSIONS_FIELD)
