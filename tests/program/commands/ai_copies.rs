@@ -312,6 +312,29 @@ fn put_reports_that_a_deleted_version_counts_as_rolled_back() {
 }
 
 #[test]
+fn named_promotion_does_not_copy_a_mark_that_applications_left_behind() {
+    let site = Site::start();
+    for namespace in ["test", "prod"] {
+        site.deploy_weather(namespace, "1.0.0");
+    }
+    site.deploy_weather("prod", "1.1.0");
+    for version in ["1.1.0", "1.2.0"] {
+        let server = json!({"name": "weather", "protocol": "mcp-sse", "version": version}).to_string();
+        site.data(
+            "POST",
+            "/client/ai/mcp",
+            &[("namespaceId", "test"), ("serverSpecification", &server)],
+        );
+    }
+
+    assert_contains(
+        &site.promote("mcp/weather"),
+        "~ MCP server weather: latest version 1.1.0",
+    );
+    assert_eq!(site.json("mcp get weather -n prod")["version"], "1.1.0");
+}
+
+#[test]
 fn restore_and_import_keep_later_releases_and_rollbacks() {
     let site = Site::start();
     site.deploy_weather("prod", "1.0.0");

@@ -20,7 +20,8 @@ const TARGET_FIELDS: [&str; 3] = ["scope", "labels", mcp::ENABLED_FIELD];
 pub enum LatestVersionRule {
     /// The latest version of the source, if it is new in the target and not lower than the latest one there.
     OnlyNewVersions,
-    /// The latest version of the source, unless the target has taken it offline or rolled it back.
+    /// The latest version of the source, unless the target has taken it offline or rolled it back, or both namespaces
+    /// have moved past it.
     FollowSource,
 }
 
@@ -161,18 +162,20 @@ fn keeps_latest_version(source: &JsonObject, target: &JsonObject, rule: LatestVe
         return current.is_some();
     };
     let is_released = stage(target, promoted) == Stage::Released;
+    let numbers = current
+        .and_then(Version::parse_lenient)
+        .zip(Version::parse_lenient(promoted));
+    let is_lower = numbers.is_some_and(|(current, promoted)| current > promoted);
     match rule {
         LatestVersionRule::FollowSource => {
             let is_offline = is_released && !summary::versions(target).any(|online| online == promoted);
-            is_offline || rolled_back_versions(target).any(|rolled_back| rolled_back == promoted)
+            let is_rolled_back = rolled_back_versions(target).any(|rolled_back| rolled_back == promoted);
+            // Some applications never move the mark, so that of the source can be a version that has long stopped.
+            let is_outdated = is_lower && summary::highest_accepted_version(source) != Some(promoted);
+            is_offline || is_rolled_back || is_outdated
         }
         LatestVersionRule::OnlyNewVersions if is_released => current != Some(promoted),
-        LatestVersionRule::OnlyNewVersions => {
-            let versions = current
-                .and_then(Version::parse_lenient)
-                .zip(Version::parse_lenient(promoted));
-            versions.is_some_and(|(current, promoted)| current > promoted)
-        }
+        LatestVersionRule::OnlyNewVersions => is_lower,
     }
 }
 
