@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use rand::distr::{Alphanumeric, SampleString as _};
+
 use crate::arguments::access::{AccessCommand, PermissionCommand, RoleCommand, UserCommand};
 use crate::arguments::server::ConnectionArgs;
 use crate::config::text_file::read_text;
@@ -273,6 +275,9 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
     Ok(None)
 }
 
+/// Length of a generated password, which gives about 119 random bits.
+const GENERATED_PASSWORD_CHARS: usize = 20;
+
 /// The password that a command sets. A generated one must be shown to the user.
 #[derive(Default)]
 struct NewPassword {
@@ -285,7 +290,7 @@ fn read_or_generate_password(from_input: bool, strong: bool) -> Result<NewPasswo
     let text = if from_input {
         read_password_from_stdin()?
     } else {
-        domain::access::encode_base64(&rand::random::<[u8; 15]>())
+        generate_password()
     };
     if strong {
         PasswordHash::check_password_strength(&text).map_err(|error| error.to_string())?;
@@ -298,10 +303,31 @@ fn read_or_generate_password(from_input: bool, strong: bool) -> Result<NewPasswo
     })
 }
 
+/// Only letters and digits, because Dubbo takes a password as part of a URL that it does not decode.
+fn generate_password() -> String {
+    Alphanumeric.sample_string(&mut rand::rng(), GENERATED_PASSWORD_CHARS)
+}
+
 /// Reads the password from standard input, without the line ending and the byte order mark that Windows may add.
 fn read_password_from_stdin() -> Result<String, String> {
     let text = read_text(Path::new("-"))
         .map_err(|failure| failure.to_string())?
         .text;
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_passwords_need_no_escaping() {
+        for _ in 0..100 {
+            let password = generate_password();
+            assert!(
+                password.bytes().all(|byte| byte.is_ascii_alphanumeric()),
+                "{password}"
+            );
+        }
+    }
 }
