@@ -382,6 +382,10 @@ fn no_node_error(causes_by_node: BTreeMap<String, String>) -> HttpError {
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::StdRng;
+    use rand::seq::IndexedRandom as _;
+    use rand::{RngExt as _, SeedableRng as _};
+
     use super::*;
 
     fn nodes_of(text: &str) -> Vec<String> {
@@ -401,6 +405,24 @@ mod tests {
         assert_eq!(nodes_of("ann:x@a,ann:x@b"), ["a:8848", "b:8848"]);
         for invalid in ["", " , ", "a,ftp://b", "a b"] {
             assert!(parse_nacos_urls(invalid).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn random_lists_keep_their_nodes_in_order() {
+        let mut rng = StdRng::seed_from_u64(1);
+        for _ in 0..1_000 {
+            let mut text = String::new();
+            let mut nodes = Vec::new();
+            for number in 0..rng.random_range(1..5) {
+                let prefixes = ["", "http://", "https://", "http://ann:x@", "https://ann:x,y,z@"];
+                let prefix = prefixes.choose(&mut rng).expect("a prefix");
+                let separator = [",", ", ", ",,"].choose(&mut rng).expect("a separator");
+                let node = format!("node{number}:{}", rng.random_range(1..65_536));
+                text.push_str(&format!("{prefix}{node}{separator}"));
+                nodes.push(node);
+            }
+            assert_eq!(nodes_of(&text), nodes, "{text}");
         }
     }
 
