@@ -355,11 +355,20 @@ fn versions_from_before_feature_level_9_are_no_conflict() {
     run("config push tree --yes");
     run("config put a hotfix");
     run("config rm b");
+    run("config put c hotfix");
     node.stop();
 
     let node = Node::start_with_settings(dir, "").ready();
     node.wait_for_feature_level();
     assert!(run("config push tree --yes").contains("1 new, 1 changed"));
+
+    // A stopped gray release is a conflict, however old the stable version is.
+    support::process::write_file(dir, "gray/DEFAULT_GROUP/c", "bad");
+    run("config put c gray/DEFAULT_GROUP/c --percent 10");
+    run("config gray stop c");
+    super::run::run_expecting_failure(dir, &["config", "push", "gray", "--yes"]);
+    assert_eq!(run("config get c"), "hotfix");
+
     run("config put a hotfix");
     super::run::run_expecting_failure(dir, &["config", "push", "tree", "--yes"]);
 }

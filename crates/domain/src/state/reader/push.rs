@@ -104,14 +104,15 @@ impl Reader {
 
     /// Whether a gray version with this content was removed after `stable` was published.
     fn was_gray_version_stopped(&self, stable: &Entry, md5: Md5) -> Result<bool, ReadError> {
-        if stable.provenance.source == ChangeSource::Unrecorded {
-            return Ok(false);
-        }
         let tables = self.tables()?;
         let range = read_history_row_range(&tables, &stable.key)?;
         for found in read_history_rows(&tables, &stable.key, (range.oldest..range.next).rev()) {
             let row = found?.1.row;
-            if row.id.0 <= stable.provenance.revision {
+            let is_after_publish = match stable.provenance.source {
+                ChangeSource::Unrecorded => row.version != VersionSelector::Stable,
+                _ => row.id.0 > stable.provenance.revision,
+            };
+            if !is_after_publish {
                 break;
             }
             if row.operation == Operation::Delete && row.version != VersionSelector::Stable && row.md5 == md5
