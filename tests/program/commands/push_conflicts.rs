@@ -228,6 +228,34 @@ fn rotations_identical_publishes_and_proposals_keep_a_config_pushed() {
 }
 
 #[test]
+fn undo_does_not_revive_the_proposal_of_a_push() {
+    for data_id in ["a", "new"] {
+        let server = TestServer::after_first_push();
+        let propose = || server.run_json(&format!("{PUSH} --propose"))["proposal"].take();
+        let before = server.served(data_id);
+        server.commit(data_id, "bad");
+        let first = propose();
+        server.commit("b", "b2");
+        let second = propose();
+        let release = server.run_json(&format!("config publish {first}"))["release"].take();
+        server.run_ok(&format!("config undo --release {release} --yes"));
+
+        assert!(server.run_ok("config proposals").contains("outdated"));
+        server.run(&format!("config publish {second}")).assert_exit(1, "");
+        assert_eq!([server.served(data_id), server.served("b")], [&before, "b1"]);
+
+        // A directory that has seen the undo gets a new proposal for the same changes.
+        server.delete_file(data_id);
+        server.run_ok("config pull tree -n prod");
+        server.commit(data_id, "bad");
+        let third = propose();
+        assert_ne!(third, second);
+        server.run_ok(&format!("config publish {third}"));
+        assert_eq!(server.served(data_id), "bad");
+    }
+}
+
+#[test]
 fn push_is_not_scheduled_behind_another_change() {
     let server = TestServer::after_first_push();
     server.commit("a", "a2");

@@ -11,6 +11,7 @@ use crate::config::Authorship;
 use crate::config::batch::{
     BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions,
 };
+use crate::config::provenance::ChangeSource;
 use crate::config::{GrayVersions, Publish, Rotation, VersionSelector};
 use crate::model::{ConfigKey, Md5, NamespaceId};
 use crate::proposal::exemptions::{changes_application_data, is_ordinary_config_in_agent_group};
@@ -567,6 +568,8 @@ impl State {
                 )
                 || (Feature::NewerSecrets.is_enabled_at_level(self.level)
                     && proposal.refers_to_newer_secret(step, &self.secrets))
+                || (step.authorship().source == ChangeSource::Push
+                    && self.reader.is_outdated_push(proposal, proposed)?)
             {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });

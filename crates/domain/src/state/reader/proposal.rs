@@ -198,6 +198,7 @@ impl Reader {
             || self.keeps_removed_reference(stored, proposal, change)?
             || self.is_gray_step_outdated(stored, proposal, change)?
             || self.refers_to_newer_secret(proposal, change)?
+            || self.is_outdated_push(proposal, change)?
         {
             return Ok(true);
         }

@@ -3,11 +3,13 @@
 use std::collections::HashMap;
 
 use super::{ReadError, Reader, history_error, read_history_row_range, read_history_rows};
+use crate::config::batch::BatchStep;
 use crate::config::provenance::{ChangeSource, Provenance};
 use crate::config::push::{PushConflict, PushMode, PushedChange};
 use crate::config::{Entry, Operation, VersionSelector};
 use crate::model::{ConfigKey, Md5, NamespaceId};
-use crate::state::row_codec;
+use crate::proposal::{Proposal, ProposedChange};
+use crate::state::{first_id_for_log_index, row_codec};
 
 impl Reader {
     /// The change that made the stable version of a config, or deleted it.
@@ -63,6 +65,28 @@ impl Reader {
             Ok(conflict.or(is_overtaken.then_some(PushConflict::Scheduled)))
         };
         changes.iter().map(find_conflict).collect()
+    }
+
+    /// Whether a push has proposed this change before the latest change of its config. The content cannot tell: after a
+    /// rollback, the proposal would be valid again, and would publish what was rolled back.
+    pub(in crate::state) fn is_outdated_push(
+        &self,
+        proposal: &Proposal,
+        change: &ProposedChange,
+    ) -> Result<bool, ReadError> {
+        // A schedule builds on the releases before it, and any other change cancels it.
+        let follows_release = proposal.schedule.is_some() && change.after != 0;
+        if follows_release || proposal.rotation.is_some() || !change.gray_name.is_empty() {
+            return Ok(false);
+        }
+        let key = change.key();
+        if self.provenance(&key)?.revision < first_id_for_log_index(raft::Index(proposal.id)) {
+            return Ok(false);
+        }
+
+        let steps = self.proposal_contents(proposal.id)?;
+        let is_pushed = |step: &BatchStep| step.authorship().source == ChangeSource::Push;
+        Ok(steps.iter().any(|step| *step.key() == key && is_pushed(step)))
     }
 
     fn conflict_with_stored_versions(
