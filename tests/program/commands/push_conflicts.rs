@@ -446,6 +446,15 @@ fn pulled_directory_remembers_its_namespace() {
 }
 
 #[test]
+fn diff_warns_about_syntax_errors() {
+    let server = TestServer::after_first_push();
+    server.commit("broken.yaml", "a: [");
+    server
+        .run("config diff tree -n prod")
+        .assert_exit(1, "broken.yaml: no valid YAML");
+}
+
+#[test]
 fn configs_that_applications_write_are_left_alone_unless_included() {
     let server = TestServer::after_first_push();
     let metadata = "com.example.Api:::provider:shop";

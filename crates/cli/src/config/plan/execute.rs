@@ -188,7 +188,7 @@ impl PublishPlan {
         ReleaseWait::prepare(context, &changes, seconds).await.map(Some)
     }
 
-    fn warn_about_syntax_errors(&self) {
+    pub(super) fn warn_about_syntax_errors(&self) {
         for config in &self.new {
             warn_about_syntax_error(
                 &config.group,

@@ -138,6 +138,7 @@ impl PushPlan {
         }
         plan.compute_diffs(&mut context, &self.namespace, &self.dir, false)
             .await?;
+        plan.warn_about_syntax_errors();
         for conflict in plan.conflict_reasons() {
             warn(format_args!("a push would be a conflict: {conflict}"));
         }
