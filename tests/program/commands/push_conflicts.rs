@@ -430,6 +430,14 @@ fn pulled_directory_remembers_its_namespace() {
     server.commit("a", "a2");
     server.run_ok("config push tree --yes");
     assert_eq!(server.served("a"), "a2");
+    for line in [
+        "RNACOS_NAMESPACE=public config push tree --yes",
+        "RNACOS_NAMESPACE=public config pull tree",
+        "config push tree --yes --namespace=",
+    ] {
+        server.run(line).assert_exit(1, "name one of them with -n");
+    }
+    server.run_ok("RNACOS_NAMESPACE=prod config diff tree");
     server.run("config get a").assert_exit(1, "not found");
 
     server

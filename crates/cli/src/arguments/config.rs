@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueHint};
 
 use super::gray::{GrayCommand, GrayTarget};
+use super::names::DirectoryNamespace;
 use super::release_options::{ApprovalFlags, ReleaseModeFlags};
 use super::server::ConnectionArgs;
 use domain::application_data::ApplicationData;
@@ -327,14 +328,14 @@ impl ConfigCommand {
             | Self::History { name, .. }
             | Self::Listeners { name, .. }
             | Self::Rollback { name, .. } => vec![&name.place.namespace],
-            Self::Diff(command) => command.namespace.iter().chain(&command.with).collect(),
+            Self::Diff(command) => command.namespace.id.iter().chain(&command.with).collect(),
             Self::Ls { namespace, .. } => vec![namespace],
             Self::Search { namespace, .. }
             | Self::Proposals { namespace, .. }
             | Self::Undo(UndoCommand { namespace, .. }) => namespace.iter().collect(),
             Self::Compare { namespaces, .. } => namespaces.iter().collect(),
             Self::Promote(command) => vec![&command.from, &command.to],
-            Self::Pull { options, .. } | Self::Push { options, .. } => options.namespace.iter().collect(),
+            Self::Pull { options, .. } | Self::Push { options, .. } => options.namespace.id.iter().collect(),
             Self::Gray(_)
             | Self::Approve { .. }
             | Self::Reject { .. }
@@ -384,9 +385,8 @@ pub(crate) struct DiffCommand {
     /// Compare with the config of the same name in this namespace.
     #[arg(long, value_name = "NAMESPACE", conflicts_with_all = ["file", "prune", "exclude", "include"])]
     pub(crate) with: Option<String>,
-    /// ID or name of the namespace. A pulled directory defaults to its own [default: public].
-    #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
-    pub(crate) namespace: Option<String>,
+    #[command(flatten)]
+    pub(crate) namespace: DirectoryNamespace,
     /// Group of the config, or of the files that are directly in the directory [default: DEFAULT_GROUP].
     #[arg(short, long, value_name = "GROUP")]
     pub(crate) group: Option<String>,
@@ -410,7 +410,7 @@ impl DiffCommand {
         ConfigName {
             data_id: self.data_id.clone(),
             place: NamespacedGroup {
-                namespace: self.namespace.as_deref().unwrap_or("public").to_owned(),
+                namespace: self.namespace.id.as_deref().unwrap_or("public").to_owned(),
                 group: self.group.as_deref().unwrap_or("DEFAULT_GROUP").to_owned(),
             },
         }
@@ -472,9 +472,8 @@ pub(crate) struct UndoCommand {
 /// Options of `pull` and `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DirectoryOptions {
-    /// ID or name of the namespace. A pulled directory defaults to its own [default: public].
-    #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
-    pub(crate) namespace: Option<String>,
+    #[command(flatten)]
+    pub(crate) namespace: DirectoryNamespace,
     /// With `pull`, delete files that are not in the namespace. With `push`, delete configs that are not in the
     /// directory.
     #[arg(long)]

@@ -8,10 +8,10 @@ use std::convert::Infallible;
 use std::ffi::OsString;
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, FromArgMatches as _};
+use clap::{Arg, ArgMatches, Args, FromArgMatches};
 
 use super::server::ConnectionArgs;
-use super::{Arguments, Command, build_cli, match_arguments, with_default_namespace};
+use super::{Arguments, Command, NAMESPACE_ENV_VAR, build_cli, match_arguments, with_default_namespace};
 
 /// The value name of every argument that is a namespace of the command's server.
 const NAMESPACE_VALUE_NAME: &str = "NAMESPACE";
@@ -45,6 +45,15 @@ struct FullName {
     namespace_flag: Option<String>,
     /// The value of `-g`.
     group_flag: Option<String>,
+}
+
+/// The `-n` of a command for a directory, which may have been pulled from another namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct DirectoryNamespace {
+    /// The value of the flag, the variable or the profile.
+    pub(crate) id: Option<String>,
+    /// Whether the command line names it. An empty flag does not, because it usually comes from an unset variable.
+    pub(crate) is_named: bool,
 }
 
 impl GivenNames {
@@ -202,6 +211,37 @@ impl FullName {
             DATA_ID_ARGUMENT => Some(&self.data_id),
             _ => None,
         }
+    }
+}
+
+// The derived parser cannot tell where a value comes from.
+impl Args for DirectoryNamespace {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        let argument = Arg::new(NAMESPACE_ARGUMENT)
+            .short('n')
+            .long(NAMESPACE_ARGUMENT)
+            .env(NAMESPACE_ENV_VAR)
+            .value_name(NAMESPACE_VALUE_NAME)
+            .help("ID or name of the namespace. A pulled directory defaults to its own [default: public]");
+        command.arg(argument)
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        DirectoryNamespace::augment_args(command)
+    }
+}
+
+impl FromArgMatches for DirectoryNamespace {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<DirectoryNamespace, clap::Error> {
+        let id = matches.get_one::<String>(NAMESPACE_ARGUMENT).cloned();
+        let has_value = id.as_ref().is_some_and(|id| !id.trim().is_empty());
+        let is_named = has_value && is_flag(matches, NAMESPACE_ARGUMENT);
+        Ok(DirectoryNamespace { id, is_named })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = DirectoryNamespace::from_arg_matches(matches)?;
+        Ok(())
     }
 }
 

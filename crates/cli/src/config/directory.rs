@@ -12,6 +12,7 @@ use self::metadata::MetadataFile;
 pub(super) use self::pull::pull;
 use self::state_file::StateFile;
 use crate::arguments::config::{DiffCommand, DirectoryOptions, ExcludePatterns};
+use crate::arguments::names::DirectoryNamespace;
 use crate::config::directory_scan::{ConfigDirListing, ConfigFile};
 use crate::config::plan::{DesiredConfig, PlanOptions, PushPlan, PushSource, namespace_exists};
 use crate::config::text_file::read_config;
@@ -31,7 +32,7 @@ pub(super) async fn push(
     options: &DirectoryOptions,
 ) -> CommandResult {
     let mut source = read_source(dir, group, &options.excluded, options.prune)?;
-    let namespace = select_namespace(&mut source, options.namespace.as_deref())?;
+    let namespace = select_namespace(&mut source, &options.namespace)?;
     let plan = PushPlan::build(&mut context, &namespace, source, release_options).await?;
     let plan_options = PlanOptions {
         message,
@@ -51,7 +52,7 @@ pub(super) async fn diff(mut context: Context, command: &DiffCommand) -> Command
         )));
     }
     let mut source = read_source(dir, command.group.as_deref(), &command.excluded, command.prune)?;
-    let namespace = select_namespace(&mut source, command.namespace.as_deref())?;
+    let namespace = select_namespace(&mut source, &command.namespace)?;
     // A proposal has the fewest conflicts, and is all that a user with read permission can push.
     let options = ReleaseOptions {
         is_proposed: true,
@@ -124,9 +125,9 @@ fn warn_if_secrets_are_needed(config: &DesiredConfig, dir: &Path, namespace: &st
 }
 
 /// Returns the namespace to compare a directory with, and gives the source what the directory has pulled from it.
-fn select_namespace(source: &mut PushSource<'_>, named: Option<&str>) -> Result<String, Failure> {
+fn select_namespace(source: &mut PushSource<'_>, given: &DirectoryNamespace) -> Result<String, Failure> {
     let state = StateFile::read(source.dir)?;
-    let namespace = state_file::select_namespace(source.dir, state.as_ref(), named);
+    let namespace = state_file::select_namespace(source.dir, state.as_ref(), given)?;
     source.state = state.filter(|state| state.is_of_namespace(&namespace));
     Ok(namespace)
 }

@@ -62,7 +62,7 @@ pub(in crate::config) async fn pull(
     is_forced: bool,
 ) -> CommandResult {
     let earlier = StateFile::read(dir)?;
-    let namespace = select_namespace(dir, earlier.as_ref(), options.namespace.as_deref());
+    let namespace = select_namespace(dir, earlier.as_ref(), &options.namespace)?;
     let ServerState { configs, tracking } = ServerState::fetch(&mut context, &namespace).await?;
     if configs.is_empty() {
         check_namespace_exists(&mut context, &namespace, options.prune).await?;

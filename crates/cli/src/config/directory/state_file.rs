@@ -10,6 +10,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::Failure;
+use crate::arguments::names::DirectoryNamespace;
 use crate::config::directory_scan::write_file;
 use crate::output::warn;
 use client::Attributes;
@@ -137,20 +138,36 @@ impl StateFile {
     }
 }
 
-/// Returns the namespace that the user has named, or else the one that the directory was pulled from, or else `public`.
-pub(super) fn select_namespace(dir: &Path, state: Option<&StateFile>, named: Option<&str>) -> String {
+/// Returns the given namespace, or else the one that the directory was pulled from, or else `public`.
+///
+/// # Errors
+/// The directory was pulled from another namespace than the one that a variable or a profile selects.
+pub(super) fn select_namespace(
+    dir: &Path,
+    state: Option<&StateFile>,
+    given: &DirectoryNamespace,
+) -> Result<String, Failure> {
     let Some(state) = state else {
-        return named.unwrap_or("public").to_owned();
+        return Ok(given.id.as_deref().unwrap_or("public").to_owned());
     };
-    let namespace = named.unwrap_or(&state.namespace);
-    if !state.is_of_namespace(namespace) {
-        warn(format_args!(
-            "{} was pulled from the namespace {}, not from {namespace}",
-            dir.display(),
-            state.namespace
-        ));
+    let namespace = given.id.as_deref().unwrap_or(&state.namespace);
+    if state.is_of_namespace(namespace) {
+        return Ok(namespace.to_owned());
     }
-    namespace.to_owned()
+
+    let mismatch = format!(
+        "{} was pulled from the namespace {}, not from {}",
+        dir.display(),
+        state.namespace,
+        NamespaceId::new(namespace).as_public_str()
+    );
+    if !given.is_named {
+        return Err(Failure::Failed(format!(
+            "nothing was changed: {mismatch}; name one of them with -n"
+        )));
+    }
+    warn(mismatch);
+    Ok(namespace.to_owned())
 }
 
 /// The MD5 of the attributes that a push can set.
