@@ -42,6 +42,11 @@ fn keys_are_marked_and_listed() {
     server
         .run("namespace keys prod --add a,b")
         .assert_exit(1, "is a list");
+    for key in ["db.", "db.host:", "db.host\r"] {
+        server
+            .run(&format!("namespace keys prod --add {key}"))
+            .assert_exit(1, "is not a config key");
+    }
     server
         .run("namespace keys nowhere --add a")
         .assert_exit(1, "not found");

@@ -65,6 +65,8 @@ export const server: Record<string, string> = {
     '颜色 {1} 须为 red、orange、green、blue 或 purple',
   '{} must be a JSON array: {}': '{1} 不是 JSON 列表：{2}',
   "'{}' is a list: add each environment-specific key separately": '“{1}”是一个列表：请逐个添加环境专属配置项',
+  "'{}' is not a config key: remove the spaces around it, and the separator at its end":
+    '“{1}”不是配置项的键：请删除其前后的空格和末尾的分隔符',
   'an environment-specific config key must be 1 to {} bytes long': '键的长度须为 1 到 {1} 字节',
   'at most {} config keys per namespace can be marked as environment-specific': '每个命名空间最多允许 {1} 个键不同',
   'too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency':

@@ -89,6 +89,13 @@ impl Services {
                 "'{key}' is a list: add each environment-specific key separately"
             )));
         }
+        // Such a mark would match no key, and so protect nothing.
+        let has_stray_end = |key: &&String| key.trim().trim_end_matches(['.', ':', '=']) != key.as_str();
+        if let Some(key) = change.allowed.iter().find(has_stray_end) {
+            return Err(Error::Invalid(format!(
+                "'{key}' is not a config key: remove the spaces around it, and the separator at its end"
+            )));
+        }
         let documents = self.settings_documents();
         let changed = documents.update::<Settings>(caller, namespace, |seen| {
             let mut settings = match documents::parse_document::<Settings>(seen) {
