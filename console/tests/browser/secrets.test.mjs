@@ -379,7 +379,7 @@ test('a reference is not promoted to a namespace without the secret, and an expo
   await page.getByRole('button', { name: 'Clone…' }).click();
   await dialog.getByLabel('Target namespace').selectOption('empty');
   await dialog.getByLabel('If a config exists').selectOption('Overwrite');
-  await dialog.getByText(/^It uses secrets that empty does not have.*: queue$/).waitFor();
+  await dialog.getByText(/^It uses secrets that empty does not have.*: queue\b/).waitFor();
   assert.ok(await dialog.locator('[type=submit]').isDisabled());
   assert.deepEqual(wrong, []);
 });
