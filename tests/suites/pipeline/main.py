@@ -159,7 +159,7 @@ class Walkthrough(contextlib.ExitStack):
         login = {"RNACOS_URL": self.cluster.nodes[0].url, "RNACOS_USER": "shop", "RNACOS_PASSWORD": self.site.password}
         approval = ("config", "approve", str(proposal["id"]), "--revision", str(proposal["revision"]))
         refusal = execute(self.cluster.binary, *approval, env=self.machine | login, code=1)
-        check("release-manager" in refusal.errors, f"the refusal does not name the role: {refusal}")
+        check("approver role" in refusal.errors, f"the approval failed for another reason: {refusal}")
 
 
 def new_cluster(server: Path, folder: Path) -> Cluster:
