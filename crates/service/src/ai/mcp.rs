@@ -465,6 +465,9 @@ impl McpServers {
             .ok_or_else(|| version_not_found(name, version))?;
         let mut server: JsonObject =
             serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
+        // A version from before a rename has the old name. Selecting it must not rename the server again.
+        server.insert("name".to_owned(), name.into());
+
         // An MCP server stored before rnacos 0.4 keeps its fixed endpoint address only in the service of the original
         // namespace. Rewriting the references of such a copy would lose that address.
         let service =
