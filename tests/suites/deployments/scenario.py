@@ -175,6 +175,10 @@ class Scenario:
             for provider in list(environment.providers):
                 server = model.weather.versions.get(provider.version)
                 is_online = server is not None and server.is_online
+                if provider.omits_version:
+                    # The restored node may have put it into any version, which lists it until it has stopped.
+                    name = model.weather.name
+                    provider.services += [("mcp-endpoints", f"{name}::{one}") for one in model.weather.versions]
                 if not is_online or provider.version not in model.travel.versions or provider.omits_version:
                     self.stop_provider(environment, provider)
                     restarted += [(environment, provider.version)] if is_online or server is None else []
