@@ -345,6 +345,42 @@ async fn fixed_address_counts_as_running() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn selecting_a_version_from_before_a_rename_keeps_the_new_name() {
+    let selections = [
+        ("POST", "/mcp/online", "1.0.0"),
+        ("POST", "/mcp/offline", "1.1.0"),
+        ("DELETE", "/mcp", "1.1.0"),
+    ];
+    for (verb, path, version) in selections {
+        let entry = Entry::open(Kind::McpServer).await;
+        let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": 80}}).to_string();
+        let first = mcp_specification("1.0.0", true).to_string();
+        let fields = [
+            ("serverSpecification", &*first),
+            ("endpointSpecification", &endpoint),
+        ];
+        entry.request("POST", "/mcp", &fields).await.assert_ok();
+
+        let mut renamed = mcp_specification("1.1.0", true);
+        renamed["id"] = entry.request("GET", "/mcp", &[]).await.data()["id"].take();
+        renamed["name"] = "forecast".into();
+        let renamed = renamed.to_string();
+        let fields = [
+            ("serverSpecification", &*renamed),
+            ("endpointSpecification", &endpoint),
+        ];
+        send_ok(&entry.server, "PUT", "/mcp", &fields).await;
+
+        let fields = [("mcpName", "forecast"), ("version", version), ("latest", "true")];
+        send_ok(&entry.server, verb, path, &fields).await;
+        let served = send_ok(&entry.server, "GET", "/mcp", &[("mcpName", "forecast")]).await;
+        assert_eq!(served["name"], "forecast", "{verb} {path}");
+        assert_eq!(served["version"], "1.0.0", "{verb} {path}");
+        entry.server.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn update_keeps_a_version_offline() {
     let mut entry = Entry::open(Kind::McpServer).await;
     let _providers = [
@@ -532,6 +568,30 @@ async fn neither_build_nor_withdrawal_selects_a_rolled_back_prompt_or_skill() {
         );
         assert!(text.build("new").await && text.build("bad").await, "{path}");
     }
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn draft_with_rolled_back_content_needs_a_version_number() {
+    let server = TestServer::start_open().await;
+    server.wait_for_feature_level("9").await;
+    let text = Text {
+        server: &server,
+        path: "/prompt",
+    };
+    assert!(text.build("good").await);
+    assert!(text.build("bad").await);
+    text.post("draft", &[("basedOnVersion", "0.0.1"), ("publish", "true")])
+        .await;
+
+    let draft = [("promptKey", "steps"), ("template", "bad")];
+    let rejected = send(&server, "POST", "/prompt/draft", &draft).await;
+    assert_eq!(rejected.status, 409, "{rejected:?}");
+
+    text.post("draft", &[("template", "bad"), ("targetVersion", "1.0.0")])
+        .await;
+    text.post("submit", &[]).await;
+    assert_eq!(text.served("").await.as_deref(), Some("1.0.0"));
     server.close().await;
 }
 

@@ -46,6 +46,8 @@ export const aiMessages: Record<string, string> = {
     '该配置由 Dubbo 应用在各个命名空间中自行写入，因此不会复制',
   'namespace {} has several MCP servers named {}, and clients get the one with the ID {}: delete the other with `rnacos config rm {} -g {} -n {}`':
     '命名空间 {1} 中有多个名为 {2} 的 MCP 服务，客户端获取到的是 ID 为 {3} 的那个：请用 `rnacos config rm {4} -g {5} -n {6}` 删除另一个',
+  'version {} has this content, and was rolled back or taken offline; to publish it again, give the draft a version number':
+    '版本 {1} 的内容与此相同，且已被回滚或下线；如需再次发布，请为草稿指定版本号',
   'no draft version exists': '没有草稿',
   'version {} is still a draft: submit or delete it first': '版本 {1} 仍是草稿：请先提交或删除它',
   'version {} already exists': '版本 {1} 已存在',

@@ -201,12 +201,17 @@ impl AiResources {
                 }
             };
             let content = body.to_stored_content(&new.message, caller).await?;
-            if new.publishes
-                && !has_number
-                && let Some(existing) = self
-                    .find_duplicate(key, &before, content.md5, body, new.based_on.is_some())
+            let is_copy = new.based_on.is_some();
+            let duplicate = if has_number {
+                None
+            } else {
+                self.find_duplicate(key, &before, content.md5, body, is_copy)
                     .await?
-            {
+            };
+            if let Some(existing) = duplicate.filter(|_| !new.publishes && !is_copy) {
+                check_not_rejected(existing)?;
+            }
+            if let Some(existing) = duplicate.filter(|_| new.publishes) {
                 after
                     .label_version(&existing.version, &new.labels)
                     .map_err(rejection_error)?;
@@ -482,6 +487,17 @@ fn with_new_attributes(
     after.tags = new.tags.clone().unwrap_or(after.tags);
     after.is_public = new.is_public.unwrap_or(after.is_public);
     after
+}
+
+/// Rejects a draft with the content of a rolled-back or offline version, because a pipeline would submit it.
+fn check_not_rejected(duplicate: &StoredVersion) -> Result<()> {
+    if duplicate.rolled_back_by.is_none() && duplicate.state != State::Offline {
+        return Ok(());
+    }
+    let version = &duplicate.version;
+    Err(Error::Conflict(format!(
+        "version {version} has this content, and was rolled back or taken offline; to publish it again, give the draft a version number"
+    )))
 }
 
 /// Rejects a new prompt or skill version if the latest version is not the one that the client expects.
