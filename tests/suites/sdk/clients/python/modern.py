@@ -63,7 +63,9 @@ def resume_listening(proxy):
 def is_connected(service):
     """Whether a client of any kind has a connection, and no reconnect is queued."""
     client = service.grpc_client_proxy.rpc_client
-    return client.is_running() and client.reconnection_chan.empty()
+    # The task that reads the queue ends if one of its requests is cancelled. The health check then reconnects.
+    will_reconnect = not client.reconnection_chan.empty() and not client.reconnection_task.done()
+    return client.is_running() and not will_reconnect
 
 
 async def run(command):
