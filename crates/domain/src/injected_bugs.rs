@@ -1,8 +1,9 @@
 //! Injected bugs (feature `seeded-bugs`), which the test harness must detect.
 //!
 //! `jepsen injected-bugs` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
-//! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug
-//! can be enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
+//! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature, the variable
+//! `SEEDED_BUG` has no effect. In a debug build, a simulator can still enable a bug for its own threads. In a release build,
+//! every check below is a constant `false`.
 //!
 //! `crates/service/src/base/injected_bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked
 //! where they take effect.
@@ -109,6 +110,16 @@ pub enum ServerBug {
     SyncUnconditional,
     /// `attributes-unsynced`: attributes are copied regardless of which side has changed them.
     AttributesUnsynced,
+    /// `stale-inheritance`: a node that is behind serves a parent's config, although it may be missing the override.
+    StaleNodeInherits,
+    /// `children-unnotified`: a change of a parent's config does not notify the listeners in its descendants.
+    ChildListenersNotNotified,
+    /// `listen-checks-child`: listening checks the permissions for secrets on the requested config, not on the stored one.
+    ListenChecksRequestedKey,
+    /// `source-timestamp-kept`: when a child's list changes its source, its timestamp is not raised above the previous list.
+    SourceChangeKeepsTimestamp,
+    /// `unloaded-inherits`: a starting node takes a child's service that it has not loaded for empty, and serves the parent's.
+    UnloadedServiceInherits,
 }
 
 /// All injectable bugs, each with the value of `SEEDED_BUG` that selects it.
@@ -161,20 +172,39 @@ const BUGS_BY_NAME: &[(&str, ServerBug)] = &[
     ("finish-unchecked", ServerBug::FinishUnchecked),
     ("sync-unconditional", ServerBug::SyncUnconditional),
     ("attributes-unsynced", ServerBug::AttributesUnsynced),
+    ("stale-inheritance", ServerBug::StaleNodeInherits),
+    ("children-unnotified", ServerBug::ChildListenersNotNotified),
+    ("listen-checks-child", ServerBug::ListenChecksRequestedKey),
+    ("source-timestamp-kept", ServerBug::SourceChangeKeepsTimestamp),
+    ("unloaded-inherits", ServerBug::UnloadedServiceInherits),
 ];
 
+#[cfg(debug_assertions)]
+std::thread_local! {
+    /// The bug that a simulator has enabled for this thread.
+    pub static SIMULATED_BUG: std::cell::Cell<Option<ServerBug>> = const { std::cell::Cell::new(None) };
+}
+
 /// Returns whether this bug is enabled.
-#[cfg(not(feature = "seeded-bugs"))]
+#[cfg(not(any(debug_assertions, feature = "seeded-bugs")))]
 #[must_use]
 pub const fn is_enabled(_bug: ServerBug) -> bool {
     false
 }
 
 /// Returns whether this bug is enabled.
-#[cfg(feature = "seeded-bugs")]
+#[cfg(any(debug_assertions, feature = "seeded-bugs"))]
 #[must_use]
 pub fn is_enabled(bug: ServerBug) -> bool {
-    selected_bug() == Some(bug)
+    #[cfg(debug_assertions)]
+    if SIMULATED_BUG.get() == Some(bug) {
+        return true;
+    }
+    #[cfg(feature = "seeded-bugs")]
+    if selected_bug() == Some(bug) {
+        return true;
+    }
+    false
 }
 
 /// Clock skew in milliseconds that this node adds to a publish time when applying it; always 0 without the
