@@ -4,6 +4,7 @@ pub mod administrators;
 pub mod archive;
 pub mod batcher;
 pub mod database;
+pub mod difference;
 pub mod directory;
 pub mod item;
 pub mod last_synced;
