@@ -20,6 +20,9 @@ const SCANNED_NACOS_CLIENTS_MAX: usize = 20_000;
 /// for all services.
 const FULL_SCAN_CLIENTS_MAX: usize = 500;
 
+/// Maximum number of services without a namespace that are collected, and named in the message.
+const NAMED_SERVICES_MAX: usize = 100;
+
 /// Namespaces that contain configs or services but were never created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImplicitNamespaces {
@@ -27,20 +30,49 @@ pub struct ImplicitNamespaces {
     pub ids: BTreeSet<String>,
     /// Reason why the list of namespaces may be incomplete.
     pub incomplete_reason: Option<String>,
+    /// Up to 100 services that gRPC clients have registered under the empty namespace, as `GROUP@@name`. Nacos keeps
+    /// them apart from `public`, and its HTTP API cannot read their instances.
+    pub services_without_namespace: BTreeSet<String>,
+}
+
+impl ImplicitNamespaces {
+    /// Names the services without a namespace, and says what to do; `None` if there are none.
+    pub fn describe_services_without_namespace(&self) -> Option<String> {
+        if self.services_without_namespace.is_empty() {
+            return None;
+        }
+        let names = Vec::from_iter(self.services_without_namespace.iter().map(String::as_str));
+        Some(format!(
+            "services that Nacos lists under the empty namespace cannot be synced: {}; set the namespace `public` in \
+             their providers and consumers, restart them, and wait about two minutes until Nacos has removed the empty \
+             services",
+            names.join(", ")
+        ))
+    }
 }
 
 /// Namespace IDs, with `public` for the default namespace.
 #[derive(Debug)]
-struct NamespaceIdSet(BTreeSet<String>);
+struct NamespaceIdSet {
+    ids: BTreeSet<String>,
+    services_without_namespace: BTreeSet<String>,
+}
 
 impl NamespaceIdSet {
+    fn add_service(&mut self, namespace: &str, grouped_name: &str) -> Result<()> {
+        if namespace.is_empty() && self.services_without_namespace.len() < NAMED_SERVICES_MAX {
+            self.services_without_namespace.insert(grouped_name.to_owned());
+        }
+        self.add(namespace)
+    }
+
     fn add(&mut self, id: &str) -> Result<()> {
-        if self.0.len() >= NAMESPACE_IDS_MAX {
+        if self.ids.len() >= NAMESPACE_IDS_MAX {
             return Err(ClientError::Refused(
                 format!("the server has more than {NAMESPACE_IDS_MAX} namespaces").into(),
             ));
         }
-        self.0
+        self.ids
             .insert(if id.is_empty() { "public" } else { id }.to_owned());
         Ok(())
     }
@@ -63,7 +95,10 @@ impl Client {
     }
 
     async fn search_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
-        let mut ids = NamespaceIdSet(created.iter().map(|one| one.id.clone()).collect());
+        let mut ids = NamespaceIdSet {
+            ids: created.iter().map(|one| one.id.clone()).collect(),
+            services_without_namespace: BTreeSet::new(),
+        };
         let searches = if self.is_rnacos().await? {
             vec![self.collect_rnacos_namespaces(&mut ids).await]
         } else {
@@ -77,7 +112,10 @@ impl Client {
             }
             incomplete_reason = Some(error.to_string());
         }
-        let mut ids = ids.0;
+        let NamespaceIdSet {
+            mut ids,
+            services_without_namespace,
+        } = ids;
         for one in created {
             ids.remove(&one.id);
         }
@@ -85,6 +123,7 @@ impl Client {
         Ok(ImplicitNamespaces {
             ids,
             incomplete_reason,
+            services_without_namespace,
         })
     }
 
@@ -166,7 +205,10 @@ impl Client {
                 services => services?.unwrap_or_default(),
             };
             for service in services.as_array().into_iter().flatten() {
-                ids.add(&first_field_as_string(service, &["namespaceId"]))?;
+                let namespace = first_field_as_string(service, &["namespaceId"]);
+                let group = first_field_as_string(service, &["groupName"]);
+                let name = first_field_as_string(service, &["serviceName"]);
+                ids.add_service(&namespace, &format!("{group}@@{name}"))?;
             }
         }
         if clients.len() > SCANNED_NACOS_CLIENTS_MAX {
@@ -184,7 +226,7 @@ impl Client {
             .request_v3(Method::GET, "/v3/admin/ns/ops/metrics", &params)
             .await?;
         let mut known = 0;
-        for id in &ids.0 {
+        for id in &ids.ids {
             known += self.service_count(id).await?;
         }
         Ok(metrics.and_then(|metrics| metrics.get("serviceCount")?.as_u64()) == Some(known))
@@ -200,8 +242,8 @@ impl Client {
             .iter()
             .find_map(|name| response.get(name)?.as_object());
         for (id, names) in all.into_iter().flatten() {
-            if names.as_array().is_some_and(|names| !names.is_empty()) {
-                ids.add(id)?;
+            for name in names.as_array().into_iter().flatten() {
+                ids.add_service(id, name.as_str().unwrap_or_default())?;
             }
         }
         Ok(())
