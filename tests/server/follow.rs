@@ -1,5 +1,6 @@
 //! Servers that sync with another registry: a mock Nacos from which applications migrate, or another rnacos cluster.
 
+mod first_round;
 mod nacos;
 mod read_only_replica;
 
@@ -25,7 +26,7 @@ async fn sync_status(server: &TestServer) -> Value {
 }
 
 async fn start_sync(server: &TestServer, nacos: &MockNacos) {
-    let form = format!("url={}", nacos.url);
+    let form = format!("url={}&confirmed=true", nacos.url);
     wait_until("it follows", async || {
         server.post(SYNC_PATH, &form).await.status == 200
     })

@@ -7,10 +7,10 @@ mod status;
 use http::Method;
 use serde_json::json;
 
-use self::preview::{preview_text, replaced_remote_items};
+use self::preview::{confirmation_text, preview_text};
 use self::status::{describe_held_deletions, status_text};
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
-use crate::output::{format_count, parse_response, sanitize_line, warn};
+use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::sync::{FinishSyncResultJson, Preview, SyncStatus};
 use domain::follow::normalize_registry_address;
@@ -20,8 +20,8 @@ use engine::terminal::{print, print_error};
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
-/// Response timeout of `follow finish`. It is long because the server first reads every remote config.
-const FINISH_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(30);
+/// Response timeout of a start and a finish. It is long because the server may first read every remote config.
+const COMPARISON_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(30);
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
     match command {
@@ -38,14 +38,15 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         } => {
             let mut context = Context::open(server, settings)?;
             let same_as = without_credentials(same_as.as_deref().unwrap_or_default());
-            let extra_params = [
+            let mut extra_params = vec![
                 ("sameAs", same_as.as_str()),
                 ("configs", configs.as_str()),
-                ("namespaces", namespaces),
                 ("decrypt", if *decrypt { "true" } else { "false" }),
                 ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
+            extra_params.extend(namespaces.as_deref().map(|ids| ("namespaces", ids)));
+            context.client.set_response_timeout(COMPARISON_TIMEOUT);
             start_sync(&mut context, remote, &extra_params, *yes).await
         }
         FollowCommand::Rnacos {
@@ -137,7 +138,7 @@ async fn start_sync(
         ("remoteUser", &remote.remote_user),
         ("remotePassword", &remote.remote_password),
     ];
-    let params = [&connection_params[..], extra_params].concat();
+    let mut params = [&connection_params[..], extra_params].concat();
     let plan = context
         .client
         .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
@@ -161,16 +162,13 @@ async fn start_sync(
     } else {
         print(&preview_text).map_err(|error| Failure::Failed(error.to_string()))?;
     }
-    let replaced_count = replaced_remote_items(&preview);
-    if replaced_count == 0 {
-        context.confirm_write(&format!("start sync with {registry}"))?;
-    } else {
-        let warning = format!(
-            "The sync changes or deletes {} in {registry}. If you deleted a trial import in this cluster, start with \
-             --ignore-base instead.",
-            format_count(replaced_count, "item")
-        );
-        context.confirm_on_terminal(&warning, yes)?;
+    let question = confirmation_text(&preview, &registry);
+    match &question {
+        Some(question) => context.confirm_changes(question, yes)?,
+        None => context.confirm_write(&format!("start sync with {registry}"))?,
+    }
+    if question.is_some() || yes {
+        params.push(("confirmed", "true"));
     }
     context
         .client
@@ -186,7 +184,7 @@ async fn start_sync(
 
 /// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
-    context.client.set_response_timeout(FINISH_TIMEOUT);
+    context.client.set_response_timeout(COMPARISON_TIMEOUT);
     let force = if force { "true" } else { "false" };
     let response = context
         .client

@@ -92,6 +92,12 @@ pub enum ServerBug {
     RegistrationIgnored,
     /// `marker-rewritten`: the sync writes a missing marker again, and so takes a restored registry for an edited one.
     MarkerRewritten,
+    /// `marker-counter-ignored`: the sync takes a marker from a backup for the current one.
+    MarkerCounterIgnored,
+    /// `start-unconfirmed`: a sync starts without confirmation, whatever its first round writes.
+    StartUnconfirmed,
+    /// `finish-forgotten`: a finish is not recorded, so later changes in the remote registry count as edits.
+    FinishForgotten,
     /// `displaced-finish`: `follow finish` compares nothing if the marker names another cluster.
     DisplacedFinishSkipsComparison,
     /// `mapping-always-merged`: the sync merges every change in the group `mapping`.
@@ -163,6 +169,9 @@ const BUGS_BY_NAME: &[(&str, ServerBug)] = &[
     ("prune-unread", ServerBug::PrunesUnreadItems),
     ("registration-ignored", ServerBug::RegistrationIgnored),
     ("marker-rewritten", ServerBug::MarkerRewritten),
+    ("marker-counter-ignored", ServerBug::MarkerCounterIgnored),
+    ("start-unconfirmed", ServerBug::StartUnconfirmed),
+    ("finish-forgotten", ServerBug::FinishForgotten),
     ("displaced-finish", ServerBug::DisplacedFinishSkipsComparison),
     ("mapping-always-merged", ServerBug::MappingAlwaysMerged),
     ("base-by-content", ServerBug::BaseByContent),

@@ -63,6 +63,9 @@ pub struct SelectedBase {
     pub notice: Option<String>,
     /// Whether the base stems from version 0.5, which recorded no gray versions.
     pub is_carried_over: bool,
+    /// With `items`: the IDs of the namespaces whose last sync with the registry was finished.
+    #[serde(default)]
+    pub finished_namespaces: Vec<String>,
     /// The log index up to which the response reflects all changes.
     pub revision: u64,
     /// If requested: for each item, its base and then those of resembling registries, in an internal encoding.

@@ -24,6 +24,7 @@
 //! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
 //! | `consistency_check` | compares what applications receive on both sides |
 //! | `periodic_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
+//! | `marker_counter` | raises the counter in the marker after changes, so that a restore is detected |
 //! | `progress` | stores the report |
 
 mod error;
@@ -107,11 +108,17 @@ impl RegistrySync {
     ///
     /// # Errors
     /// There is no registry sync task, it is finishing, or the Raft write fails.
-    pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
+    pub async fn set_phase(self: &Arc<Self>, phase: SyncPhase, caller: &Caller) -> Result<()> {
         // The state checks this too, but only after the steps below.
         if let Some(task) = self.state.sync_task() {
             let transition = task.phase.check_transition(phase);
             transition.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
+            // The record takes effect with the phase, so it also covers a finish that the leader never completes.
+            if phase.is_finishing() && !task.is_read_only {
+                RegistryBaseStore::of_task(self, &task)
+                    .record_finish(&task)
+                    .await?;
+            }
         }
         let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
@@ -130,7 +137,8 @@ impl RegistrySync {
                 return Ok(());
             };
             let mut pool = pool::RemoteClientPool::default();
-            let reading = async { MarkerOwner::read(pool.connect(&task).await?, &self.node).await };
+            let counter = report.kept.marker_counter;
+            let reading = async { MarkerOwner::read(pool.connect(&task).await?, &self.node, counter).await };
             let reason = match tokio::time::timeout(MARKER_READ_TIMEOUT, reading).await {
                 Ok(Ok(owner)) => owner.halt_reason(&task).unwrap_or_default(),
                 Ok(Err(_)) | Err(_) => report.halt_reason,

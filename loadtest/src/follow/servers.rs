@@ -164,7 +164,9 @@ impl RegistryClient {
     /// Starts syncing with the other server.
     pub(super) async fn start_sync(&mut self, other: SocketAddr) -> anyhow::Result<()> {
         let url = format!("http://{other}");
-        let (status, body) = self.send_form("POST", SYNC_API_PATH, &[("url", &url)]).await?;
+        let (status, body) = self
+            .send_form("POST", SYNC_API_PATH, &[("url", &url), ("confirmed", "true")])
+            .await?;
         anyhow::ensure!(
             status == 200,
             "follow: {status} {}",

@@ -97,13 +97,16 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
         planned.contains("~ config public/DEFAULT_GROUP/e (conflict)"),
         "{planned}"
     );
+    target
+        .run(&format!("follow nacos {remote}"))
+        .assert_exit(1, "pass --yes");
     assert_eq!(registry_state(source), before);
     source
         .run("config get rnacos.follow")
         .assert_exit(1, "rnacos.follow not found");
     assert!(
         target
-            .run_ok(&format!("follow nacos {remote}"))
+            .run_ok(&format!("follow nacos {remote} --yes"))
             .contains(to_there)
     );
     for side in [target, source] {
@@ -125,10 +128,51 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
     wait_until_blocking("following ends", || target.run("follow finish").code == 0);
     wait_until_blocking("the task is gone", || target.run("follow status").code == 1);
     put_config(source, "a", "newer");
-    target.run_ok(&format!(
-        "export nacos {remote} --policy overwrite --prune --without-users"
-    ));
+    let export = format!("export nacos {remote} --policy overwrite --prune --without-users");
+    let failed = target.run(&export);
+    assert!(
+        failed.code == 1 && failed.stdout.contains("undecided"),
+        "{}",
+        failed.stdout
+    );
     assert_eq!(registry_state(source), "newer there - - there old [0, 0]");
+    target.run_ok("follow resolve --all --keep ours");
+    target.run_ok(&export);
+    assert_eq!(registry_state(source), "here there - - there old [0, 0]");
+}
+
+#[test]
+fn changed_attribute_needs_a_confirmation_only_if_rnacos_has_changed_it() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
+    put_config(source, "a&desc=there", "old");
+    put_config(source, "b", "there");
+    put_config(target, "c&desc=here", "old");
+    let follow = format!("follow nacos {remote}");
+    target.run(&follow).assert_exit(1, "changes or deletes 1 item");
+
+    put_config(source, "c&desc=here", "old");
+    target.run_ok(&follow);
+}
+
+#[test]
+fn finish_applies_only_to_its_namespaces() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
+    target.run_ok(&format!("follow nacos {remote} --namespaces test"));
+    wait_until_blocking("following ends", || target.run("follow finish").code == 0);
+    put_config(source, "a", "there");
+
+    target.run_ok(&format!("follow nacos {remote}"));
+    wait_until_blocking("the change is copied", || {
+        registry_state(target).starts_with("there")
+    });
 }
 
 #[test]
@@ -266,7 +310,7 @@ fn local_gray_version_makes_remote_deletion_a_conflict() {
     } = &ImportedCluster::start();
     put_config(target, "a&tag=t", "gray");
     source.run_ok("config rm a");
-    target.run_ok(&format!("follow nacos {remote}"));
+    target.run_ok(&format!("follow nacos {remote} --yes"));
     wait_until_blocking("the config is back", || registry_state(source).starts_with("old"));
     assert!(
         target

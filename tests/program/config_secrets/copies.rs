@@ -172,7 +172,7 @@ fn live_migration_skips_config_and_adds_no_reference() {
     remote.admin("namespace add prod", "");
     remote.import_literal_reference("theirs", "prod");
     site.admin("config put ours - -n prod", "1");
-    site.admin(&format!("follow nacos {} -n prod", remote.url()), "");
+    site.admin(&format!("follow nacos {} -n prod --yes", remote.url()), "");
     let route = |data_id| SDK_ROUTE.replace("app.yaml", data_id);
     wait_until_blocking("both directions are synced", || {
         remote.read_route("", &route("ours")).is_ok() && site.read_route(&app, &route("theirs")).is_ok()

@@ -436,7 +436,7 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
 
     let _remaining = connect_application(remote).await;
     let task = format!(
-        "url=http://{}&namespaces=prod&takeOver=false&readOnly=false",
+        "url=http://{}&namespaces=prod&takeOver=false&readOnly=false&confirmed=true",
         remote.address()
     );
     let instance = "namespaceId=prod&serviceName=old&ip=10.0.0.8&port=80";

@@ -42,6 +42,8 @@ pub(crate) struct MockNacosState {
     duplicates: BTreeMap<(String, String, u16), Instant>,
     /// The longest time for which an address was listed twice.
     pub(crate) longest_duplicate: Duration,
+    /// The grouped names of the services that gRPC clients have registered under the empty namespace.
+    pub(crate) services_without_namespace: Vec<String>,
     /// Whether all requests are rejected with 403.
     pub(crate) is_closed: bool,
     /// Number of requests that were rejected with 403.
@@ -269,6 +271,9 @@ impl MockNacosState {
                 let one = all.find(|((_, service), _)| *service == client.1);
                 let is_ephemeral = one.is_none_or(|(_, it)| it.is_ephemeral);
                 json(json!({"count": 1, "list": [{"ephemeral": is_ephemeral}]}))
+            }
+            ("GET", "/v1/ns/service/names") => {
+                json(json!({"META-INF/services": {"": self.services_without_namespace}}))
             }
             ("GET", "/v1/ns/service/subscribers") => json(json!({"count": 0, "subscribers": []})),
             ("POST", "/v1/ns/instance") => {

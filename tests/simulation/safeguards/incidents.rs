@@ -231,17 +231,12 @@ impl Run {
         };
         self.write(Side::Local, CONFIGS[2], None).await;
         self.expect_synced("S1", 8).await?;
-        if has_marker {
+        if self.random.random_bool(0.3) {
             self.command("follow pause").await?;
             wait(2).await;
-            Side::Remote.start(Some(&backup)).await;
-            wait(20).await;
-            self.command(&format!("follow nacos {REMOTE} --take-over --yes"))
-                .await?;
-        } else {
-            Side::Remote.start(Some(&backup)).await;
-            self.take_over().await?;
         }
+        Side::Remote.start(Some(&backup)).await;
+        self.take_over().await?;
         wait(20).await;
         expect_view("S7", Side::Local, &self.expected).await?;
         expect_view("S7", Side::Remote, &restored).await?;

@@ -77,10 +77,11 @@ class RoundTrip:
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 
-    def follow(self) -> None:
+    def follow(self, *flags: str) -> None:
         self.workload.separate(False)
         began = time.monotonic()
-        said = self.rnacos("follow", "nacos", ",".join(self.urls), "--namespaces", self.namespace, "--take-over")
+        urls = ",".join(self.urls)
+        said = self.rnacos("follow", "nacos", urls, "--namespaces", self.namespace, "--take-over", *flags)
         check(said.code == 0 and "no last-synced state" not in said.out, f"follow does not begin with a base: {said}")
         self.wait_compared(began)
 
@@ -110,7 +111,8 @@ class RoundTrip:
         if database:
             self.copy("import", "mysql", *database, "--without-users")
         self.copy("import", "nacos", self.urls[0], "--without-users", *(["--same-as", database[0]] if database else []))
-        self.follow()
+        # Both sides have changed since the import.
+        self.follow("--yes")
         time.sleep(self.step_s)
         self.cluster.kill_leader()
         killed = time.monotonic()

@@ -70,7 +70,14 @@ export const syncMessages: Record<string, string> = {
   'cluster {} has taken over the sync': '集群 {1} 已接管同步',
   'the config rnacos.follow is missing, so the remote registry may have been restored from a backup':
     '配置 rnacos.follow 不存在，远端注册中心可能已从备份恢复',
-  'the remote registry was restored': '远端注册中心已从备份恢复',
+  'the config rnacos.follow is outdated, so the remote registry was probably restored from a backup':
+    '配置 rnacos.follow 已过时，远端注册中心很可能已从备份恢复',
+  'the remote registry was restored, or has changed after a finish': '远端注册中心已从备份恢复，或在同步结束后发生了修改',
+  'the sync is halted': '同步已中止',
+  'the sync was not started, because its first writes need a confirmation ({} in the remote registry, {} in this cluster); review the plan, then repeat the request with confirmed=true':
+    '同步未启动，因为首轮写入需要确认（远端注册中心 {1} 项，本集群 {2} 项）；请检查计划，然后带上 confirmed=true 重新请求',
+  'services that Nacos lists under the empty namespace cannot be synced: {}; set the namespace `public` in their providers and consumers, restart them, and wait about two minutes until Nacos has removed the empty services':
+    '无法同步 Nacos 中命名空间为空的服务：{1}；请在其提供者和消费者中将命名空间设为 `public` 并重启，然后等待约两分钟，直到 Nacos 删除这些空服务',
   'its deletion in this cluster is held': '在本集群中的删除等待确认',
   'its deletion in the remote registry is held': '在远端注册中心的删除等待确认',
   'a write to the remote registry was interrupted': '写入远端注册中心时被中断',

@@ -28,7 +28,11 @@ export function PlannedWrites({ plan }: { plan: Plan }) {
         writes={plan.there}
         open
       />
-      <Writes title={t('Writes to this cluster: {{number}}', { number: plan.here.length })} writes={plan.here} />
+      <Writes
+        title={t('Writes to this cluster: {{number}}', { number: plan.here.length })}
+        writes={plan.here}
+        open={plan.here.some(write => write.needsConfirmation)}
+      />
     </>
   );
 }

@@ -15,7 +15,6 @@ import { type FieldError, requestFieldError } from '../import/fieldErrors';
 import { PlannedWrites } from './plannedWrites';
 import { FOLLOW } from './statusQuery';
 
-/** The server error when another cluster already syncs with the registry. */
 /** With `now`, the form edits the running sync. */
 export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; takeOver?: boolean; onDone?: () => void }) {
   const { t } = useTranslation();
@@ -44,13 +43,14 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
     event.preventDefault();
     // Other namespaces and a takeover start with a first sync, whose writes need a review.
     const hasSameScope = typed.namespaces === now?.namespaces.join(', ') && !typed.takeOver;
-    if (hasSameScope || now?.isReadOnly) void begin();
+    if (hasSameScope || now?.isReadOnly) void begin(false);
     else void send(`${FOLLOW}/plan`, setPlan);
   };
   /** Errors are shown beside their fields. */
   const send = <Path extends PathOf<'post'>>(
     path: Path,
     then: (answer: ResponseOf<'post', Path>) => unknown,
+    confirmed = false,
   ): Promise<unknown> => {
     setBusy(true);
     setFailure(null);
@@ -63,13 +63,14 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
       configs,
       namespaces: idsOf(namespaces),
       takeOver,
+      confirmed,
       readOnly: now?.isReadOnly ?? false,
     })
       .then(then)
       .catch((error: unknown) => setFailure(requestFieldError(error)))
       .finally(() => setBusy(false));
   };
-  const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
+  const begin = (confirmed: boolean): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone), confirmed);
   return (
     <form className="stack" ref={form} onSubmit={submit} aria-label={t('Sync with another registry')}>
       <Field
@@ -152,7 +153,7 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
           title={t('Sync with {{url}}?', { url: typed.url.trim() })}
           action={t('Start sync')}
           onClose={() => setPlan(null)}
-          onDo={begin}
+          onDo={() => begin(true)}
         >
           <PlannedWrites plan={plan} />
           <p>

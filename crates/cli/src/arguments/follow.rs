@@ -13,15 +13,10 @@ pub(crate) enum FollowCommand {
         /// Registry whose version wins if a config was changed in both registries.
         #[arg(long, value_enum, default_value_t = ConflictWinner::Theirs)]
         configs: ConflictWinner,
-        /// Sync only these namespaces, separated by commas [default: all].
-        #[arg(
-            short,
-            long,
-            value_name = "IDS",
-            default_value = "",
-            hide_default_value = true
-        )]
-        namespaces: String,
+        /// Sync only these namespaces, separated by commas. A running sync keeps its namespaces unless you pass a list,
+        /// or '' for all [default: all].
+        #[arg(short, long, value_name = "IDS")]
+        namespaces: Option<String>,
         /// Continue after either side was restored from a backup, or replace another cluster that syncs with the registry.
         #[arg(long)]
         take_over: bool,
@@ -35,7 +30,7 @@ pub(crate) enum FollowCommand {
         /// Address under which the same registry was imported, synced or exported to before, such as its database.
         #[arg(long, value_name = "ADDRESS")]
         same_as: Option<String>,
-        /// Do not ask before the first sync changes or deletes items in the remote registry.
+        /// Do not ask before the first sync writes to the remote registry, or overwrites changes in this cluster.
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]

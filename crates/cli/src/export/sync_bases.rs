@@ -71,11 +71,15 @@ impl ExportBase {
             let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
             let mut decoded = decoded.map_err(invalid_base)?.into_iter();
             base.items.extend(decoded.next().map(|(key, own)| {
+                let namespace = key.namespace_id().as_str().to_owned();
+                let is_finished =
+                    key.is_written_by_sync() && selected.finished_namespaces.contains(&namespace);
                 (
                     key,
                     KnownBases {
                         own,
                         resembling: decoded.map(|entry| entry.1).collect(),
+                        is_finished,
                     },
                 )
             }));

@@ -7,13 +7,33 @@ const NO_LAST_SYNCED_STATE_MESSAGE: &str = "There is no last-synced state for th
     one. Items that exist on only one side are treated as new, even if the other side deleted \
     them, and every difference is a conflict.\n";
 
-/// The number of items that are changed or deleted in the remote registry.
-pub(super) fn replaced_remote_items(preview: &Preview) -> usize {
-    preview
+/// Summarizes the writes that the server wants to have confirmed; `None` if there are none.
+pub(super) fn confirmation_text(preview: &Preview, registry: &str) -> Option<String> {
+    let counts = preview.writes_to_confirm();
+    let mut lines = Vec::new();
+    if counts.remote > 0 {
+        lines.push(format!(
+            "The sync creates, changes or deletes {} in {registry}. To leave out namespaces that do not belong there, \
+             use --namespaces.",
+            format_count(counts.remote, "item")
+        ));
+    }
+    if preview
         .there
         .iter()
-        .filter(|write| write.action != "create")
-        .count()
+        .any(|write| write.needs_confirmation && write.action == "delete")
+    {
+        lines.push(
+            "If you deleted a trial import in this cluster, start with --ignore-base instead.".to_owned(),
+        );
+    }
+    if counts.local > 0 {
+        lines.push(format!(
+            "The sync overwrites {} that this cluster has changed, or has not imported from {registry}.",
+            format_count(counts.local, "item")
+        ));
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
 /// Formats the planned writes to each registry, one per line.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::follow::SyncSide;
 use crate::follow::report::SyncReport;
+use crate::follow::{Sides, SyncSide};
 
 /// Version 0.8 has no `isHeld`, and marks a held deletion only by these reasons.
 const HELD_DELETION_REASONS_OF_0_8: [&str; 2] = [
@@ -101,16 +101,20 @@ pub struct Preview {
 
 impl Preview {
     /// Adds a write to one side.
-    pub fn add(&mut self, side: SyncSide, item: String, action: &'static str, is_conflict: bool) {
-        let writes = match side {
-            SyncSide::Remote => &mut self.there,
-            SyncSide::Local => &mut self.here,
-        };
-        writes.push(PlannedWrite {
-            item,
-            action: action.into(),
-            is_conflict,
-        });
+    pub fn add(&mut self, side: SyncSide, write: PlannedWrite) {
+        match side {
+            SyncSide::Remote => self.there.push(write),
+            SyncSide::Local => self.here.push(write),
+        }
+    }
+
+    /// The number of writes to each side that an operator must confirm.
+    pub fn writes_to_confirm(&self) -> Sides<usize> {
+        let count = |writes: &[PlannedWrite]| writes.iter().filter(|write| write.needs_confirmation).count();
+        Sides {
+            local: count(&self.here),
+            remote: count(&self.there),
+        }
     }
 }
 
@@ -124,6 +128,14 @@ pub struct PlannedWrite {
     pub action: Cow<'static, str>,
     /// Whether the write discards a change in the target registry.
     pub is_conflict: bool,
+    /// Whether the sync starts only if the request has `confirmed=true`.
+    #[serde(default = "confirms_every_write")]
+    pub needs_confirmation: bool,
+}
+
+/// A node of version 0.8 does not say which writes are harmless.
+fn confirms_every_write() -> bool {
+    true
 }
 
 /// The result of a request to end the sync with a remote registry.

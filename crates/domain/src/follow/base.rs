@@ -113,8 +113,8 @@ pub struct ItemBase {
     pub conflict: Option<Md5>,
     /// For an undecided item, the local and remote versions between which an operator must choose.
     pub undecided: Option<Sides<Option<Fingerprint>>>,
-    /// Whether this base was copied from a similar registry, and the item has not yet been seen in the registry that
-    /// got the copy.
+    /// Whether this base was copied from a similar registry, and the registry that got the copy has not yet been seen to
+    /// have the same item.
     pub is_copied: bool,
     /// Whether an operator has chosen a side for the item. `synced` is then the discarded version, so that the chosen
     /// version counts as the only change.
@@ -122,7 +122,8 @@ pub struct ItemBase {
     /// Whether a client has registered the instance in this cluster since the remote registry was last seen to have it.
     /// Such an instance wins over a remote deletion, even if its values are unchanged.
     pub is_registered: bool,
-    /// Whether the remote registry was restored from a backup since `synced`. Any difference is then undecided.
+    /// Whether the remote registry was restored from a backup since `synced`, or has changed the item after a finish. Any
+    /// difference is then undecided.
     pub is_distrusted: bool,
     /// The side from which the sync deletes the item if an operator agrees.
     pub held_deletion: Option<SyncSide>,
@@ -243,6 +244,9 @@ pub struct KnownBases {
     pub own: ItemBase,
     /// The bases of registries that may be the same one under another address.
     pub resembling: Vec<ItemBase>,
+    /// Whether the last sync of the item's namespace was finished. The remote registry is then out of use, so a change
+    /// there may be an old value from a backup.
+    pub is_finished: bool,
 }
 
 impl KnownBases {
@@ -252,7 +256,7 @@ impl KnownBases {
     pub fn assuming_target_unchanged(&self, target: Option<&Fingerprint>) -> KnownBases {
         KnownBases {
             own: self.own.with_synced(target.cloned().map(Sides::both)),
-            resembling: Vec::new(),
+            ..KnownBases::default()
         }
     }
 }

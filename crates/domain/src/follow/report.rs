@@ -74,9 +74,11 @@ pub struct HandoverState {
     pub site: String,
     /// Set if a different cluster now responds at the remote address, as after a restore from backup.
     pub restored: Option<RestoredSite>,
-    /// Whether the marker config was missing when it was last read.
+    /// Whether the marker config was missing or outdated when it was last read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_marker_missing: bool,
+    /// The last counter that was written to the marker config. A marker with a lower one stems from a backup.
+    pub marker_counter: u64,
     /// Namespaces that have existed in both registries. If one of these namespaces is missing from a registry, it was
     /// deleted there.
     pub namespaces: BTreeSet<String>,

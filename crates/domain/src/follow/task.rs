@@ -41,6 +41,11 @@ impl SyncTask {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
+    /// Whether this is a live migration that is running or paused.
+    pub fn is_active_migration(&self) -> bool {
+        !self.is_read_only && !self.phase.is_finishing()
+    }
+
     /// Whether a sync state record belongs to this sync task's remote registry and namespaces.
     pub fn owns_sync_record(&self, key: &SyncKey, record: SyncRecord) -> bool {
         let registry = record.registry();
@@ -237,6 +242,14 @@ impl SyncKey {
         matches!(
             self,
             SyncKey::Config(_) | SyncKey::Persistent(..) | SyncKey::Namespace(_)
+        )
+    }
+
+    /// Whether a live migration can change or delete this kind of item, so that a finish ends its sync.
+    pub fn is_written_by_sync(&self) -> bool {
+        matches!(
+            self,
+            SyncKey::Config(_) | SyncKey::Persistent(..) | SyncKey::Gray(..)
         )
     }
 

@@ -114,9 +114,12 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
         .resembling
         .iter()
         .any(|other| explains_remote_change(other, base, current));
-    if may_be_synced_already || (base.is_distrusted && !decision.is_in_sync()) {
+    let is_changed_after_finish = bases.is_finished && depends_on_remote_change(&decision, base, rules.mode);
+    if may_be_synced_already || is_changed_after_finish || (base.is_distrusted && !decision.is_in_sync()) {
         decision = decision_on_hold(Hold::Undecided);
     }
+    // The item stays undecided when the next sync starts, which trusts later changes again.
+    decision.base.is_distrusted |= is_changed_after_finish;
     if may_be_synced_already {
         // A first record would get its own log index, and the next comparison would ignore the other base as older.
         decision.base.synced_at = base.synced_at.max(NEVER_SYNCED);
@@ -124,6 +127,24 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
     let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
     decision.base.undecided = is_undecided.then(|| current.map(|fingerprint| fingerprint.cloned()));
     decision
+}
+
+/// Whether a decision takes or discards a remote change that no user has decided about.
+fn depends_on_remote_change(decision: &Decision, base: &ItemBase, mode: MergeMode) -> bool {
+    if base.is_chosen {
+        return false;
+    }
+    match (mode, &decision.writes.local) {
+        // An import is the request to copy what is new, and that replaces nothing.
+        (MergeMode::OneWay, Some(ItemWrite::Create)) => decision.conflicts.local,
+        (_, Some(_)) => true,
+        // The policy of an export says whether it overwrites a conflict.
+        (MergeMode::OneWay, None) => false,
+        (_, None) => {
+            let undoes_deletion = decision.writes.remote == Some(ItemWrite::Create) && base.synced.is_some();
+            decision.conflicts.remote || undoes_deletion
+        }
+    }
 }
 
 /// Whether an apparent remote change may have been synced already, through another address of the same registry.
@@ -278,6 +299,7 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
     }
     decision.base = ItemBase {
         is_chosen: base.is_chosen && has_writes,
+        is_copied: base.is_copied && has_writes,
         ..base.with_synced(Some(common))
     };
     decision

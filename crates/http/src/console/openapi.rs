@@ -97,7 +97,9 @@ const SYNC_PARAMETERS: &[Parameter] = parameters! {
     Optional "remotePassword": String, "Password for the remote registry.";
     Optional "configs": String,
         "Which registry wins a config conflict: `theirs` (the remote one, by default) or `ours`.";
-    Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
+    Optional "namespaces": String, "Comma-separated namespace IDs; empty for all. The default is those of the running \
+        migration, or else all.";
+    Optional "confirmed": bool, "Accepts the writes that the plan marks with `needsConfirmation`.";
     Optional "decrypt": bool, "Decrypts encrypted configs.";
     Optional "readOnly": bool, "Replicates the namespaces of another rnacos cluster as read-only.";
     Optional "takeOver": bool,

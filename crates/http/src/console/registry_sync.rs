@@ -153,7 +153,7 @@ fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
 /// `decrypt`; `configs` (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver`
 /// (replace another cluster that is syncing with the registry); `ignoreBase` (ignore the state recorded by
 /// earlier imports, exports and syncs); `readOnly` (the remote registry is another rnacos cluster, and this
-/// cluster gets read-only replicas of the namespaces).
+/// cluster gets read-only replicas of the namespaces); `confirmed` (accept the writes of the first round).
 fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -186,6 +186,8 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         same_as: parse_address(call, "sameAs"),
         take_over: call.params.flag("takeOver")?.unwrap_or(false),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+        keeps_namespaces: call.params.get("namespaces").is_none(),
+        is_confirmed: call.params.flag("confirmed")?.unwrap_or(false),
     };
     Ok((task, options))
 }

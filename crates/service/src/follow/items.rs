@@ -5,6 +5,7 @@ pub(super) mod attributes;
 pub(super) mod bases;
 pub(super) mod configs;
 pub(super) mod dubbo_mapping;
+pub(super) mod finish_records;
 pub(super) mod gray_versions;
 pub(super) mod item_sync;
 pub(super) mod local_items;

@@ -3,6 +3,7 @@
 pub(super) mod consistency_check;
 pub(super) mod full_listing;
 pub mod leader;
+pub(super) mod marker_counter;
 pub mod pending_changes;
 pub(super) mod periodic_sync;
 pub(super) mod progress;

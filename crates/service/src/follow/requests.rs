@@ -2,6 +2,7 @@
 
 pub(super) mod final_comparison;
 pub mod finish;
+mod first_round;
 pub(super) mod last_synced;
 pub mod preview;
 pub mod start;

@@ -117,7 +117,7 @@ class Scenario:
         return self.cluster.rnacos(*words, remote=self.there)
 
     def follow(self, url: str) -> Output:
-        said = self.rnacos("follow", "nacos", url, "--take-over")
+        said = self.rnacos("follow", "nacos", url, "--take-over", "--yes")
         check(said.code == 0, f"follow did not start: {said}")
         self.cleanup.callback(self.rnacos, "follow", "finish", "--force")
         return said

@@ -32,7 +32,7 @@ fn bases(text: &str) -> KnownBases {
     };
     KnownBases {
         own,
-        resembling: Vec::new(),
+        ..KnownBases::default()
     }
 }
 
@@ -160,6 +160,7 @@ fn first_record_of_an_undecided_item_is_older_than_the_base_of_an_alias() {
     let mut known = KnownBases {
         own: ItemBase::default(),
         resembling: vec![alias],
+        is_finished: false,
     };
     let remote = version("b");
     let current = Sides {
@@ -171,6 +172,29 @@ fn first_record_of_an_undecided_item_is_older_than_the_base_of_an_alias() {
         ..decide(current, &known, RULES).base
     };
     assert_eq!(outcome("", "b", &known, RULES), "Undecided");
+}
+
+#[test]
+fn only_remote_changes_after_a_finish_are_undecided() {
+    for (base, local, remote, expected) in [
+        ("a", "a", "b", "Undecided"),
+        ("a", "a", "", "Undecided"),
+        ("", "", "a", "Undecided"),
+        ("a", "b", "c", "Undecided"),
+        ("a", "b", "", "Undecided"),
+        ("a", "b", "a", "Remote Content"),
+        ("a", "", "a", "Remote Delete"),
+        ("", "a", "", "Remote Create"),
+    ] {
+        let known = KnownBases {
+            is_finished: true,
+            ..bases(base)
+        };
+        for winner in [SyncSide::Local, SyncSide::Remote] {
+            let found = outcome(local, remote, &known, MergeRules { winner, ..RULES });
+            assert_eq!(found, expected, "{base} {local} {remote}");
+        }
+    }
 }
 
 #[test]

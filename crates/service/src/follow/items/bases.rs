@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::finish_records::is_finish_record;
 use super::registries::{BaseSelection, RegistryAddress};
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
@@ -21,7 +22,7 @@ pub(crate) type BasesByItem = BTreeMap<SyncKey, KnownBases>;
 /// The bases of one registry.
 #[derive(Debug)]
 pub(crate) struct RegistryBaseStore {
-    follow: Arc<RegistrySync>,
+    pub(super) follow: Arc<RegistrySync>,
     address: RegistryAddress,
     /// The stored record of the registry, as of the last read of its bases.
     registry: Mutex<KnownRegistry>,
@@ -61,6 +62,19 @@ impl RegistryBaseStore {
         ranges: &[SyncKeyRange],
         mut visit: impl FnMut(SyncKey, KnownBases),
     ) -> std::result::Result<(), ReadError> {
+        self.for_each_row(ranges, |key, known| {
+            if !is_finish_record(&key) {
+                visit(key, known);
+            }
+        })
+    }
+
+    /// Like [`RegistryBaseStore::for_each`], but includes the records of a finish.
+    pub(super) fn for_each_row(
+        &self,
+        ranges: &[SyncKeyRange],
+        mut visit: impl FnMut(SyncKey, KnownBases),
+    ) -> std::result::Result<(), ReadError> {
         let state = &self.follow.state;
         let selection = BaseSelection::new(&state.sync_registries()?, &self.address);
         state.for_each_sync_base(ranges, |key, item_bases| visit(key, selection.bases(item_bases)))?;
@@ -81,11 +95,11 @@ impl RegistryBaseStore {
     }
 
     pub(crate) async fn load_one(self: &Arc<Self>, key: &SyncKey) -> Result<KnownBases> {
-        Ok(self
-            .load(vec![SyncKeyRange::One(key.clone())])
-            .await?
-            .remove(key)
-            .unwrap_or_default())
+        let mut bases = self.load(vec![SyncKeyRange::One(key.clone())]).await?;
+        Ok(KnownBases {
+            is_finished: self.is_finished(key).await?,
+            ..bases.remove(key).unwrap_or_default()
+        })
     }
 
     /// Stores the bases that still have the expected revision. Returns their new revision if all do.
@@ -98,7 +112,18 @@ impl RegistryBaseStore {
     /// Marks all bases as distrusted after a restore of the remote registry. Items in `listed` that have no base get a
     /// distrusted one.
     pub(in crate::follow) async fn distrust(self: &Arc<Self>, listed: Vec<SyncKey>) -> Result<()> {
-        let mut bases = self.load(vec![SyncKeyRange::All]).await?;
+        let bases = self.load(vec![SyncKeyRange::All]).await?;
+        self.store_distrusted(bases, listed).await
+    }
+
+    /// Marks the bases of these items as distrusted, so that any difference is undecided.
+    pub(in crate::follow) async fn distrust_items(self: &Arc<Self>, keys: Vec<SyncKey>) -> Result<()> {
+        let ranges = keys.iter().cloned().map(SyncKeyRange::One).collect();
+        let bases = self.load(ranges).await?;
+        self.store_distrusted(bases, keys).await
+    }
+
+    async fn store_distrusted(&self, mut bases: BasesByItem, listed: Vec<SyncKey>) -> Result<()> {
         for key in listed {
             bases.entry(key).or_default();
         }

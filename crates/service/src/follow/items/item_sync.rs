@@ -247,12 +247,13 @@ impl SyncWorker {
             .into_iter()
             .find(|side| allowed_writes.allows(&comparison, *side))
         else {
-            return Ok(SyncAttempt {
-                base: comparison
-                    .changed_base()
-                    .filter(|_| allowed_writes != AllowedWrites::Nothing),
-                ..attempt
-            });
+            let base = comparison
+                .changed_base()
+                .filter(|_| allowed_writes != AllowedWrites::Nothing);
+            if base.is_some() {
+                self.items_synced.notify_one();
+            }
+            return Ok(SyncAttempt { base, ..attempt });
         };
         let author = self.instance_author(&comparison);
         let is_written = match side {
@@ -272,6 +273,9 @@ impl SyncWorker {
                 }
             },
         };
+        if is_written {
+            self.items_synced.notify_one();
+        }
         if is_written && comparison.decision.conflicts[side] {
             tracing::warn!(item = %key, overwritten = ?side, "sync conflict: both registries have changed the item");
         }

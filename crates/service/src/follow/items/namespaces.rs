@@ -163,9 +163,13 @@ impl SyncWorker {
         used
     }
 
-    /// Searches the remote registry for implicit namespaces. This takes many requests, so it runs infrequently.
+    /// Searches the remote registry for implicit namespaces, and for services without a namespace, which belong to
+    /// `public` in this cluster. This takes many requests, so it runs infrequently.
     pub(in crate::follow) async fn find_implicit_namespaces(&self, client: &mut Client) -> Result<()> {
-        if !self.task.namespaces.is_empty() {
+        if self.task.is_read_only && !self.task.namespaces.is_empty() {
+            return Ok(());
+        }
+        if !self.task.includes_namespace(&NamespaceId::default()) {
             return Ok(());
         }
         let explicit_namespaces = client.namespaces().await?;
@@ -176,13 +180,17 @@ impl SyncWorker {
             implicit.incomplete_reason = None;
         }
         let mut sync_state = self.lock_sync_state();
-        sync_state
-            .namespaces
-            .extend(implicit.ids.iter().map(|id| NamespaceId::new(id)));
-        let failure = implicit
-            .incomplete_reason
-            .map(|reason| format!("namespaces that are in use but were never created: {reason}"));
-        sync_state.set_failures(FailureCategory::ImplicitNamespaces, Vec::from_iter(failure));
+        sync_state.services_without_namespace = implicit.describe_services_without_namespace();
+        let mut failures = Vec::from_iter(sync_state.services_without_namespace.clone());
+        if self.task.namespaces.is_empty() {
+            let ids = implicit.ids.iter().map(|id| NamespaceId::new(id));
+            sync_state.namespaces.extend(ids);
+            let reason = implicit.incomplete_reason;
+            failures.extend(
+                reason.map(|reason| format!("namespaces that are in use but were never created: {reason}")),
+            );
+        }
+        sync_state.set_failures(FailureCategory::ImplicitNamespaces, failures);
         Ok(())
     }
 }

@@ -155,6 +155,10 @@ impl SyncWorker {
                 let periodic_worker = Arc::clone(&self);
                 tasks.spawn(async move { check_worker.run_consistency_checks().await });
                 tasks.spawn(async move { periodic_worker.run_periodic_sync().await });
+                if !self.task.is_read_only {
+                    let marker_worker = Arc::clone(&self);
+                    tasks.spawn(async move { marker_worker.run_marker_counter().await });
+                }
                 tokio::select! {
                     biased;
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),

@@ -31,10 +31,11 @@ impl SyncWorker {
         }
         match self.check_marker(client).await? {
             MarkerOwner::Missing if injected_bugs::is_enabled(ServerBug::MarkerRewritten) => {
-                acquire_sync_ownership(client, self.cluster_id()).await
+                let counter = self.lock_report().kept.marker_counter;
+                acquire_sync_ownership(client, self.cluster_id(), counter).await
             }
-            // Without a marker, ephemeral instances are still synced, because applications depend on them.
-            MarkerOwner::ThisCluster | MarkerOwner::Missing => Ok(()),
+            // After a restore, ephemeral instances are still synced, because applications depend on them.
+            MarkerOwner::ThisCluster | MarkerOwner::Missing | MarkerOwner::Outdated => Ok(()),
             other => {
                 self.pause(other.halt_reason(&self.task).unwrap_or_default())
                     .await
@@ -44,7 +45,8 @@ impl SyncWorker {
 
     /// Reads the marker, and halts or continues the sync of stored items accordingly.
     pub(in crate::follow) async fn check_marker(&self, client: &mut Client) -> Result<MarkerOwner> {
-        let owner = MarkerOwner::read(client, &self.dependencies.follow.node).await?;
+        let counter = self.lock_report().kept.marker_counter;
+        let owner = MarkerOwner::read(client, &self.dependencies.follow.node, counter).await?;
         let reason = owner.halt_reason(&self.task).unwrap_or_default();
         let mut report = self.lock_report();
         if !reason.is_empty() && reason != report.halt_reason {
@@ -52,7 +54,7 @@ impl SyncWorker {
         }
         report.halt_reason = reason;
         report.heard_ms = engine::clock::wall_ms();
-        report.kept.is_marker_missing = owner == MarkerOwner::Missing;
+        report.kept.is_marker_missing = matches!(owner, MarkerOwner::Missing | MarkerOwner::Outdated);
         report.displaced_by = match &owner {
             MarkerOwner::OtherCluster(id) => id.clone(),
             _ => String::new(),

@@ -51,6 +51,8 @@ struct CopyFailure {
 pub(in crate::follow) struct SyncState {
     /// The synced namespaces.
     pub(in crate::follow) namespaces: BTreeSet<NamespaceId>,
+    /// The message that names the remote services under the empty namespace; `None` if there are none.
+    pub(in crate::follow) services_without_namespace: Option<String>,
     /// The registry sync state of each service.
     pub(in crate::follow) services: HashMap<ServiceKey, ServiceSyncState>,
     /// Whether each remote service is ephemeral, for registries whose listings do not report this.

@@ -42,6 +42,8 @@ pub(in crate::follow) struct SyncWorker {
     pub(in crate::follow) config_backlog: tokio::sync::Mutex<SyncBacklog>,
     /// Wakes the loop that syncs persistent instances.
     pub(in crate::follow) persistent_lists_ready: Notify,
+    /// Wakes the loop that raises the counter in the marker.
+    pub(in crate::follow) items_synced: Notify,
     /// The pending deletions that an operator has just confirmed.
     pub(in crate::follow) confirmed_removals: ConfirmedRemovals,
     pub(in crate::follow) locks: LoopLocks,
@@ -128,6 +130,7 @@ impl SyncWorker {
             bases,
             config_backlog: tokio::sync::Mutex::default(),
             persistent_lists_ready: Notify::new(),
+            items_synced: Notify::new(),
             locks: LoopLocks::default(),
             has_paused: AtomicBool::new(false),
             progress: Mutex::default(),

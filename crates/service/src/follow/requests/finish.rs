@@ -311,7 +311,7 @@ impl SyncWorker {
     async fn remove_remote_mirrors(&self) -> Result<()> {
         let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
-        let owner = MarkerOwner::read(pool.primary_client()?, &self.dependencies.follow.node).await?;
+        let owner = MarkerOwner::read(pool.primary_client()?, &self.dependencies.follow.node, 0).await?;
         if matches!(owner, MarkerOwner::FormerCluster | MarkerOwner::OtherCluster(_)) {
             // The copies may be those of a cluster that is still running. Otherwise they expire.
             return Ok(());

@@ -56,6 +56,11 @@ impl RegistrySync {
             }
             let revision = self.state.applied_index().0;
             let bases = RegistryBaseStore::new(&self, address);
+            let mut finished_namespaces = Vec::new();
+            if with_items {
+                let finished = bases.finished_namespaces().await?;
+                finished_namespaces.extend(finished.iter().map(|id| id.as_str().to_owned()));
+            }
             let items = read_storage(&self.state, move |_| {
                 let mut items = Vec::new();
                 bases.for_each(
@@ -75,6 +80,7 @@ impl RegistrySync {
             Ok(SelectedBase {
                 notice: selection.notice(),
                 is_carried_over: selection.registry.is_carried_over,
+                finished_namespaces,
                 revision,
                 items: items.await?,
             })

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::first_round::FirstRound;
 use super::start::SyncOptions;
-use crate::follow::error::Result;
+use crate::follow::error::{Result, SyncError};
 use crate::follow::items::bases::RegistryBaseStore;
 use crate::follow::items::persistent_instances::PersistentLists;
 use crate::follow::items::remote_configs::RemoteConfigs;
@@ -14,7 +15,7 @@ use crate::follow::loops::worker::{SyncDependencies, SyncWorker};
 use crate::follow::mirrors::instances::RemoteServices;
 use crate::follow::{RegistryAddress, SyncReport, SyncSide, SyncTask};
 pub use domain::api::sync::{PlannedWrite, Preview};
-use domain::follow::SyncKey;
+use domain::follow::{Decision, SyncKey};
 use domain::follow::{
     ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
     resembling_registries,
@@ -30,6 +31,8 @@ pub(in crate::follow) struct InitialComparison {
     pub(in crate::follow) remote_configs: RemoteConfigs,
     /// The keys of all compared items, if the remote registry was restored from a backup.
     pub(in crate::follow) distrusted: Option<Vec<SyncKey>>,
+    /// The items whose remote version must not be copied, such as those that have changed after a finish.
+    pub(in crate::follow) distrusted_items: Vec<SyncKey>,
 }
 
 /// Compares both registries, and writes nothing.
@@ -40,6 +43,7 @@ pub(in crate::follow) async fn preview(
 ) -> Result<InitialComparison> {
     let mut context = SyncContext::new(open_worker(dependencies, task, None).await?);
     let listed = list_namespaces(dependencies, task, &mut context, &mut Vec::new()).await?;
+    check_services_without_namespace(&context.worker)?;
     let is_restored = dependencies
         .follow
         .check_restore(context.pool.primary_client()?, options)
@@ -82,17 +86,33 @@ pub(in crate::follow) async fn preview(
     }
     let worker = Arc::clone(&context.worker);
     let namespaces = worker.namespace_bases().await?;
-    let configs = worker.list_configs(&remote_listing, None).await?;
-    let (instances, remote_mirror_count) = list_all_instances(&mut context.for_other_resource_kind()).await?;
+    let mut items = worker.list_configs(&remote_listing, None).await?;
+    let mut context = context.for_other_resource_kind();
+    let (instances, remote_mirror_count) = list_all_instances(&mut context).await?;
+    items.extend(instances);
+
+    let first_round = FirstRound::new(&worker, options).await?;
+    let mut distrusted_items = first_round
+        .complete(&worker, &mut context.pool, &mut items)
+        .await?;
+    for key in first_round.lost_gray_versions(&worker, &mut context.pool).await? {
+        preview.warnings.push(undecided_warning(&key));
+        distrusted_items.push(key);
+    }
+
     worker.preview_namespaces(&remote_namespaces, &namespaces, &mut preview);
     preview.has_base = namespaces.values().any(|base| base.synced.is_some());
     let mut keys = Vec::new();
-    for mut item in configs.into_iter().chain(instances) {
+    for mut item in items {
         if is_restored {
             item.bases.own = item.bases.own.distrusted();
         }
         preview.has_base |= item.bases.own.synced.is_some();
-        worker.preview_item(&item, &mut preview);
+        let decision = worker.predict_decision(&item);
+        worker.preview_item(&item, &decision, &first_round, &mut preview);
+        if decision.base.is_distrusted && !item.bases.own.is_distrusted {
+            distrusted_items.push(item.key.clone());
+        }
         keys.push(item.key);
     }
     preview.there.sort_unstable();
@@ -105,7 +125,25 @@ pub(in crate::follow) async fn preview(
         registry: address,
         remote_configs: remote_listing,
         distrusted: is_restored.then_some(keys),
+        distrusted_items,
     })
+}
+
+/// Fails if a migration of `public` begins while Nacos has services under the empty namespace. Their applications
+/// would not find each other once some of them have moved. A running sync reports such services in its status.
+fn check_services_without_namespace(worker: &SyncWorker) -> Result<()> {
+    let running = worker.dependencies.follow.state.sync_task();
+    let is_public_synced = running
+        .is_some_and(|task| task.is_active_migration() && task.includes_namespace(&NamespaceId::default()));
+    let message = worker.lock_sync_state().services_without_namespace.clone();
+    match message {
+        Some(message) if !is_public_synced => Err(SyncError::NeedsOperator(message)),
+        _ => Ok(()),
+    }
+}
+
+fn undecided_warning(key: &SyncKey) -> String {
+    format!("{key}: {}", migration::sync::UNDECIDED)
 }
 
 /// Returns the address that selects the bases of a task.
@@ -255,20 +293,28 @@ impl SyncWorker {
                 bases.get(id).is_none_or(ItemBase::is_tombstone)
             };
             if will_be_created && self.task.includes_namespace(id) && !id.is_default() {
-                preview.add(side, format!("namespace {id}"), "create", false);
+                let write = PlannedWrite {
+                    item: format!("namespace {id}"),
+                    action: "create".into(),
+                    is_conflict: false,
+                    needs_confirmation: false,
+                };
+                preview.add(side, write);
             }
         }
     }
 
-    fn preview_item(&self, listed: &ListedItem, preview: &mut Preview) {
-        let decision = self.predict_decision(listed);
-        let item = listed.key.to_string();
+    fn preview_item(
+        &self,
+        listed: &ListedItem,
+        decision: &Decision,
+        first_round: &FirstRound,
+        preview: &mut Preview,
+    ) {
         let is_merged =
-            self.is_mapping_conflict(&listed.key, listed.fingerprints.map(Option::as_ref), &decision);
+            self.is_mapping_conflict(&listed.key, listed.fingerprints.map(Option::as_ref), decision);
         if decision.base.undecided.is_some() {
-            preview
-                .warnings
-                .push(format!("{item}: {}", migration::sync::UNDECIDED));
+            preview.warnings.push(undecided_warning(&listed.key));
         }
         for side in [SyncSide::Remote, SyncSide::Local] {
             let action = match decision.writes[side] {
@@ -277,7 +323,13 @@ impl SyncWorker {
                 None if !is_merged || decision.is_in_sync() => continue,
                 _ => "update",
             };
-            preview.add(side, item.clone(), action, decision.conflicts[side] && !is_merged);
+            let write = PlannedWrite {
+                item: listed.key.to_string(),
+                action: action.into(),
+                is_conflict: decision.conflicts[side] && !is_merged,
+                needs_confirmation: first_round.needs_confirmation(listed, decision, side),
+            };
+            preview.add(side, write);
         }
     }
 }

@@ -6,21 +6,21 @@ use std::time::Duration;
 use super::preview::InitialComparison;
 use super::preview::{Preview, preview};
 use crate::base::caller::Caller;
-use crate::follow::marker::MarkerOwner;
-use crate::follow::{RegistryBaseStore, SyncPhase};
+use crate::follow::RegistryBaseStore;
+use crate::follow::marker::{Marker, MarkerOwner};
 use crate::follow::{
     RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, marker, pool,
     site_replication,
 };
 use client::Client;
-use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
+use domain::follow::{RegistryId, Sides, SyncEditRejection, SyncKey, normalize_registry_address};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::Reason;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 
-/// How long a start waits for the previous sync to finish. It covers a change of the leader, and is shorter than the
-/// response timeout of the command.
+/// How long a start waits for the previous sync to finish. It covers a change of the leader.
 const FINISH_WAIT: Duration = Duration::from_secs(20);
 /// Interval at which a start checks whether the previous sync has finished.
 const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -34,6 +34,10 @@ pub struct SyncOptions {
     pub ignores_base: bool,
     /// Another address under which the registry has a base.
     pub same_as: Option<RegistryId>,
+    /// Whether the request names no namespaces, so that a running migration keeps its own.
+    pub keeps_namespaces: bool,
+    /// Whether an operator has confirmed the writes of the first round.
+    pub is_confirmed: bool,
 }
 
 impl SyncDependencies {
@@ -56,7 +60,7 @@ impl SyncDependencies {
     ///
     /// # Errors
     /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
-    /// a different registry, or the Raft write fails.
+    /// a different registry, the first round needs a confirmation, or the Raft write fails.
     pub fn start_sync(
         self: Arc<Self>,
         mut task: SyncTask,
@@ -71,7 +75,9 @@ impl SyncDependencies {
                     registry: address,
                     remote_configs: configs,
                     distrusted,
+                    distrusted_items,
                 } = Box::pin(preview(&self, &task, options)).await?;
+                check_confirmation(&planned, options)?;
                 let url = task.redacted_url();
                 let writes = planned.there.len();
                 tracing::info!(
@@ -103,10 +109,29 @@ impl SyncDependencies {
                     self.follow.dismiss_conflicts_of(&task).await?;
                     task.bases = Vec::from_iter(planned.has_base.then_some(id));
                 }
+                RegistryBaseStore::new(&self.follow, address)
+                    .distrust_items(distrusted_items)
+                    .await?;
             }
             self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
         })
     }
+}
+
+/// Fails if the first round would make writes that no operator has confirmed.
+fn check_confirmation(planned: &Preview, options: SyncOptions) -> Result<()> {
+    let counts = planned.writes_to_confirm();
+    if counts == Sides::default()
+        || options.is_confirmed
+        || injected_bugs::is_enabled(ServerBug::StartUnconfirmed)
+    {
+        return Ok(());
+    }
+    Err(Error::Invalid(format!(
+        "the sync was not started, because its first writes need a confirmation ({} in the remote registry, {} in this \
+         cluster); review the plan, then repeat the request with confirmed=true",
+        counts.remote, counts.local
+    )))
 }
 
 impl RegistrySync {
@@ -128,24 +153,27 @@ impl RegistrySync {
         client: &mut Client,
         options: SyncOptions,
     ) -> Result<bool> {
-        let running = self.task_and_report()?.map(|(task, _)| task);
-        let Some(task) = running.filter(|task| {
-            !task.is_read_only && matches!(task.phase, SyncPhase::Running | SyncPhase::Paused)
-        }) else {
+        let running = self.task_and_report()?;
+        let Some((task, report)) = running.filter(|(task, _)| task.is_active_migration()) else {
             return Ok(false);
         };
-        let owner = MarkerOwner::read(client, &self.node).await?;
+        let counter = report.kept.marker_counter;
+        let marker = Marker::read(client).await?;
+        let owner = MarkerOwner::of(marker.as_ref(), &self.node, counter);
         if let Some(reason) = owner.halt_reason(&task)
             && !options.take_over
         {
             return Err(Error::Invalid(reason));
         }
-        let is_restored = owner == MarkerOwner::Missing && !options.ignores_base;
-        // A backup taken during the sync contains the marker, so its restore cannot be detected. The operator declares
-        // such a restore with `--take-over`.
-        let is_declared_restored =
-            owner == MarkerOwner::ThisCluster && options.take_over && !options.ignores_base;
-        Ok(is_restored || is_declared_restored)
+        let is_restored = match owner {
+            MarkerOwner::Missing | MarkerOwner::Outdated => true,
+            // The marker does not show every restore, such as that of a single table. The operator can declare one.
+            MarkerOwner::ThisCluster => options.take_over,
+            // Both sides may have been restored.
+            MarkerOwner::FormerCluster => marker.is_some_and(|marker| marker.is_older_than(counter)),
+            MarkerOwner::OtherCluster(_) => false,
+        };
+        Ok(is_restored && !options.ignores_base)
     }
 
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
@@ -171,6 +199,9 @@ impl RegistrySync {
             replacement_check.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&running_task.bases);
+            }
+            if is_dry_run && options.keeps_namespaces && running_task.is_active_migration() {
+                task.namespaces.clone_from(&running_task.namespaces);
             }
         }
         let task_with_old_address = running_task.filter(|(running_task, _)| running_task.url != task.url);
@@ -252,9 +283,12 @@ impl RegistrySync {
         current_owner: String,
         take_over: bool,
     ) -> Result<String> {
+        self.check_takeover_allowed(current_owner, take_over)?;
         let cluster_id = self.node.cluster_id();
-        if self.check_takeover_allowed(current_owner, take_over)? != cluster_id {
-            marker::acquire_sync_ownership(client, cluster_id).await?;
+        let running = self.task_and_report()?;
+        let counter = running.map_or(0, |(_, report)| report.kept.marker_counter);
+        if MarkerOwner::read(client, &self.node, counter).await? != MarkerOwner::ThisCluster {
+            marker::acquire_sync_ownership(client, cluster_id, counter).await?;
         }
         Ok(cluster_id.to_owned())
     }

@@ -32,7 +32,7 @@ fn undecided_item(key: &SyncKey, base: &ItemBase, registry: &str) -> Option<Unde
         .zip(remote.as_ref())
         .map(|(local, remote)| local.differences(remote));
     let reason = match base.held_deletion {
-        _ if base.is_distrusted => "the remote registry was restored",
+        _ if base.is_distrusted => "the remote registry was restored, or has changed after a finish",
         Some(side) => side.held_deletion_reason(),
         None if base.pending.is_some() => "a write to the remote registry was interrupted",
         None => "the sync base does not show which side changed it",

@@ -1,0 +1,95 @@
+//! Records for which namespaces a sync with a registry was finished.
+//!
+//! After a finish, this cluster is in production, and the remote registry is out of use. A change there is then more
+//! likely an old value from a backup than an edit, so it is undecided until the next sync has started.
+//!
+//! A record is a distrusted base under a reserved key of the namespace. It therefore stays with the other bases when
+//! they are copied to a resembling registry, merged by `--same-as`, or removed. It has no effect while a sync includes
+//! its namespace, so no start needs to delete it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::bases::RegistryBaseStore;
+use crate::base::blocking::read_storage;
+use crate::follow::{SyncKey, SyncTask};
+use domain::follow::{ANY_REVISION, ItemBase, KnownBases, SyncKeyRange};
+use domain::injected_bugs::{self, ServerBug};
+use domain::model::{ConfigKey, NamespaceId};
+use engine::error::Result;
+use migration::item::MARKER_CONFIG;
+
+/// A record has the key of a gray version of the marker config, with this name.
+const RECORD_NAME: &str = "finished";
+
+impl RegistryBaseStore {
+    /// Records the finish for each namespace of `task`.
+    pub(in crate::follow) async fn record_finish(self: &Arc<Self>, task: &SyncTask) -> Result<()> {
+        if injected_bugs::is_enabled(ServerBug::FinishForgotten) {
+            return Ok(());
+        }
+        let bases = self.load(vec![SyncKeyRange::All]).await?;
+        let mut namespaces = BTreeSet::from_iter(bases.keys().map(SyncKey::namespace_id));
+        namespaces.extend(task.namespaces.iter().cloned());
+        namespaces.insert(NamespaceId::default());
+        namespaces.retain(|id| task.includes_namespace(id));
+
+        let record = ItemBase {
+            revision: ANY_REVISION,
+            is_distrusted: true,
+            ..ItemBase::default()
+        };
+        let updates = namespaces.iter().map(|id| (record_key(id), record.clone()));
+        self.store(updates.collect()).await.map(drop)
+    }
+
+    /// The namespaces whose last sync with this registry was finished.
+    pub(in crate::follow) async fn finished_namespaces(self: &Arc<Self>) -> Result<BTreeSet<NamespaceId>> {
+        let mut namespaces = self.read_finish_records(SyncKeyRange::All).await?;
+        namespaces.retain(|id| !self.is_syncing(id));
+        Ok(namespaces)
+    }
+
+    /// Whether the last sync of an item with this registry was finished.
+    pub(super) async fn is_finished(self: &Arc<Self>, key: &SyncKey) -> Result<bool> {
+        let namespace = key.namespace_id();
+        if !key.is_written_by_sync() || self.is_syncing(&namespace) {
+            return Ok(false);
+        }
+        let range = SyncKeyRange::One(record_key(&namespace));
+        Ok(!self.read_finish_records(range).await?.is_empty())
+    }
+
+    fn is_syncing(&self, namespace: &NamespaceId) -> bool {
+        self.follow.state.sync_task().is_some_and(|task| {
+            !task.phase.is_finishing()
+                && task.includes_namespace(namespace)
+                && self.registry().has_address(task.base_id())
+        })
+    }
+
+    async fn read_finish_records(self: &Arc<Self>, range: SyncKeyRange) -> Result<BTreeSet<NamespaceId>> {
+        let bases = Arc::clone(self);
+        read_storage(&self.follow.state, move |_| {
+            let mut namespaces = BTreeSet::new();
+            let collect = |key: SyncKey, known: KnownBases| {
+                if is_finish_record(&key) && known.own.is_distrusted {
+                    namespaces.insert(key.namespace_id());
+                }
+            };
+            bases.for_each_row(&[range], collect)?;
+            Ok(namespaces)
+        })
+        .await
+    }
+}
+
+/// Whether a key is that of a record, and not of an item.
+pub(super) fn is_finish_record(key: &SyncKey) -> bool {
+    matches!(key, SyncKey::Gray(..)) && *key == record_key(&key.namespace_id())
+}
+
+fn record_key(namespace: &NamespaceId) -> SyncKey {
+    let (_, group, data_id) = MARKER_CONFIG;
+    SyncKey::Gray(ConfigKey::new(namespace, group, data_id), RECORD_NAME.into())
+}
