@@ -7,10 +7,12 @@
 //! | `network` | delays and faults of requests and log entries |
 //! | `operator` | runs the commands, and checks their results (S4, S5) |
 //! | `checker` | checks each write of a command (S1 to S3) |
+//! | `later_syncs` | starts syncs after a finish, a restore or the migration of another registry (M1, M2, S7) |
 //! | `world` | the state of a run |
 
 mod checker;
 mod items;
+mod later_syncs;
 mod nacos;
 mod network;
 mod operator;

@@ -99,8 +99,12 @@ async fn take_over_without_marker() {
     let Some(address) = followed().filter(|_| !is_ending()) else {
         return;
     };
+    world(|w| w.remove_marker(address));
+    take_over(address).await;
+}
+
+pub(super) async fn take_over(address: Address) {
     world(|w| {
-        w.remove_marker(address);
         // docs/reference/known-issues.md: "A takeover after a restore recreates namespaces that only one side has".
         let exists = |side| {
             w.values_since(side, Key::Namespace, u64::MAX - 1)
@@ -122,7 +126,7 @@ async fn wait_for_earlier_requests() {
     }
 }
 
-fn followed() -> Option<Address> {
+pub(super) fn followed() -> Option<Address> {
     world(|w| w.node.state.sync_task().map(|_| w.writer))
 }
 
@@ -132,7 +136,7 @@ fn is_ending() -> bool {
 }
 
 /// Runs a command. Returns whether it succeeded, and its output.
-async fn run(line: &str) -> (bool, String) {
+pub(super) async fn run(line: &str) -> (bool, String) {
     world(|w| w.note(format!("$ rnacos {line}")));
     let words = format!("rnacos {line} --url http://rnacos.test");
     let (succeeded, output) = cli::run_in_process(
@@ -150,7 +154,7 @@ async fn run(line: &str) -> (bool, String) {
 }
 
 /// The arguments that name a registry. A new address may start with a copy of the base of Nacos.
-async fn arguments(address: Address) -> String {
+pub(super) async fn arguments(address: Address) -> String {
     if address.registry() == 1 && base(address).await.is_empty() {
         world(|w| {
             let [nacos, other] = &mut w.checkers;
@@ -179,7 +183,7 @@ async fn base(address: Address) -> Vec<Value> {
         .collect()
 }
 
-async fn follow(address: Address, flags: &str) {
+pub(super) async fn follow(address: Address, flags: &str) {
     world(|w| w.writer = address);
     run(&format!("follow {} {flags} --yes", arguments(address).await)).await;
 }
@@ -261,8 +265,12 @@ fn check_conflicts_were_reported() {
     });
 }
 
-/// Runs `import` or `export`.
 async fn copy(verb: &str, address: Address, flags: &str) {
+    import_or_export(verb, address, flags).await;
+}
+
+/// Runs `import` or `export`. Returns whether it succeeded.
+pub(super) async fn import_or_export(verb: &str, address: Address, flags: &str) -> bool {
     check_conflicts_were_reported();
     let line = format!("{verb} {} {flags} --without-users", arguments(address).await);
     let other = world(|w| {
@@ -336,4 +344,5 @@ async fn copy(verb: &str, address: Address, flags: &str) {
         }
     });
     check_conflicts_were_reported();
+    succeeded
 }

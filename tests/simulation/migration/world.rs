@@ -217,6 +217,33 @@ impl World {
         self.servers[address.server()].put(now, MARKER, None, false);
     }
 
+    pub(super) fn back_up_nacos(&mut self) -> Nacos {
+        self.note("Nacos is backed up");
+        self.servers[Address::Nacos.server()].clone()
+    }
+
+    /// For the checkers, a restore is a user's change of each item that differs.
+    pub(super) fn restore_nacos(&mut self, backup: Nacos) {
+        self.note("Nacos is restored");
+        let server = Address::Nacos.server();
+        let replaced = std::mem::replace(&mut self.servers[server], backup);
+        for key in all_keys() {
+            let value = self.servers[server].get(key);
+            if value != replaced.get(key) {
+                self.note(format!("restored: {key:?} = {value:?}"));
+                self.record_remote_edit(Address::Nacos, key, &replaced.get(key));
+            }
+        }
+    }
+
+    /// The current value of an item, in rnacos or else at an address.
+    pub(super) fn value(&self, address: Option<Address>, key: Key) -> Value {
+        address.map_or_else(
+            || key.read(&self.node),
+            |address| self.servers[address.server()].get(key),
+        )
+    }
+
     pub(super) fn cancel_command(&mut self) {
         if let Some(command) = self.cancel.take().filter(|it| !it.is_finished()) {
             self.note("the command is cancelled");
@@ -280,14 +307,19 @@ impl World {
         let updates = before.is_some() && random.random();
         server.put(now, key, key.edit(before.clone(), random), updates);
         let value = server.get(key);
+        self.note(format!("user: {address:?} {key:?} = {value:?}"));
+        self.record_remote_edit(address, key, &before);
+    }
+
+    fn record_remote_edit(&mut self, address: Address, key: Key, before: &Value) {
         // The user changes what Nacos shows, which is not a registration that an override has hidden.
         for (known, checker) in [Address::Nacos, self.other].into_iter().zip(&mut self.checkers) {
             if known.server() == address.server() {
-                checker.user_wrote(REMOTE, key, &before);
+                checker.user_wrote(REMOTE, key, before);
                 self.overridden_registrations.remove(&(known.registry(), key));
             }
         }
-        self.note(format!("user: {address:?} {key:?} = {value:?}"));
+        let value = self.value(Some(address), key);
         self.record(address.server(), key, &value, None);
     }
 
