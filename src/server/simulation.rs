@@ -1,11 +1,14 @@
 //! A node for simulators: the real HTTP routes, services and state, on a log that the simulator drives. It starts no
 //! periodic tasks, and runs in virtual time.
 
+mod member;
+
 use std::pin::Pin;
 use std::sync::Arc;
 
 use tokio::io::DuplexStream;
 
+pub use self::member::{MemberStorage, SimulatedMember};
 use super::membership::peer_connections::PeerConnections;
 use super::start::initialization::InitializedNode;
 use super::start::observers::Observers;

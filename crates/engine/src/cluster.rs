@@ -50,6 +50,8 @@ mod rejection;
 mod replica_state;
 mod resolver;
 mod server;
+#[cfg(any(debug_assertions, feature = "simulation"))]
+pub mod simulation;
 mod token;
 mod transport;
 mod wire;

@@ -252,7 +252,8 @@ impl SdkClient {
         .await
     }
 
-    async fn register(
+    /// Like [`SdkClient::open_with_options`], over an already connected stream from `own_ip`.
+    pub async fn register(
         socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         own_ip: IpAddr,
         address: SocketAddr,

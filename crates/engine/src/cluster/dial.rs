@@ -255,11 +255,24 @@ async fn dial_and_authenticate(
     token: ClusterToken,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
+    #[cfg(any(debug_assertions, feature = "simulation"))]
+    if let Some(connect_in_memory) = super::simulation::PEER_NETWORK.get() {
+        let stream = connect_in_memory(credentials.identity.node_id, socket);
+        let stream = stream.map_err(|source| DialError::Connect {
+            address: address.to_owned(),
+            source,
+        })?;
+        return authenticate(
+            address,
+            socket,
+            PeerStream::Memory(stream),
+            credentials,
+            token,
+            target,
+        )
+        .await;
+    }
     let stream = connect(address, socket, credentials).await?;
-    let no_door = |source| DialError::NoAcceptor {
-        address: address.to_owned(),
-        source,
-    };
     let remote = stream.peer_addr().map_err(|source| DialError::Connect {
         address: address.to_owned(),
         source,
@@ -275,6 +288,17 @@ async fn dial_and_authenticate(
         (PeerStream::Plaintext(stream), None)
     };
     let token = token.bound_to_tls_session(channel.as_ref());
+    authenticate(address, remote, stream, credentials, token, target).await
+}
+
+async fn authenticate(
+    address: &str,
+    remote: SocketAddr,
+    stream: PeerStream,
+    credentials: &Credentials,
+    token: ClusterToken,
+    target: ExpectedPeer,
+) -> Result<PeerConnection, DialError> {
     let (send, mut connection) = h2::client::Builder::new()
         .initial_window_size(HTTP2_WINDOW_BYTES)
         .initial_connection_window_size(HTTP2_WINDOW_BYTES)
@@ -283,7 +307,10 @@ async fn dial_and_authenticate(
         .enable_push(false)
         .handshake::<_, Bytes>(stream)
         .await
-        .map_err(no_door)?;
+        .map_err(|source| DialError::NoAcceptor {
+            address: address.to_owned(),
+            source,
+        })?;
     let shake = run_client_handshake(send, &token, credentials, target);
     tokio::pin!(shake);
     let finished = tokio::select! {

@@ -12,6 +12,8 @@ use tokio_rustls::client::TlsStream;
 pub(super) enum PeerStream {
     Plaintext(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
+    #[cfg(any(debug_assertions, feature = "simulation"))]
+    Memory(tokio::io::DuplexStream),
 }
 
 trait AsyncReadWrite: AsyncRead + AsyncWrite + Unpin {}
@@ -23,6 +25,8 @@ impl PeerStream {
         match self.get_mut() {
             PeerStream::Plaintext(stream) => Pin::new(stream),
             PeerStream::Tls(stream) => Pin::new(&mut **stream),
+            #[cfg(any(debug_assertions, feature = "simulation"))]
+            PeerStream::Memory(stream) => Pin::new(stream),
         }
     }
 }
@@ -54,6 +58,8 @@ impl AsyncWrite for PeerStream {
         match self {
             PeerStream::Plaintext(stream) => stream.is_write_vectored(),
             PeerStream::Tls(stream) => stream.is_write_vectored(),
+            #[cfg(any(debug_assertions, feature = "simulation"))]
+            PeerStream::Memory(stream) => stream.is_write_vectored(),
         }
     }
 

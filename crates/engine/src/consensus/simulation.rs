@@ -4,25 +4,44 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft::{Entry, EntryId, EntryKind, Index, RejectionReason, RoleKind, Term};
+use raft::{
+    Configuration, Entry, EntryId, EntryKind, Identity, Index, NodeId, RejectionReason, RoleKind, Term,
+};
+use storage::WriterMetrics;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::handle::{HandleState, NodeRequest, QUEUED_REQUESTS_MAX};
 use super::pending::PendingOperations;
 use super::queues::QueueGauges;
-use super::{Handle, NodeParams, NodeStatus};
+use super::{Handle, Inbox, NodeParams, NodeStatus, ProposeError};
 use domain::model::OperationId;
 use domain::state::{Command, Event, Outcome, State};
 
-/// Applies commands to the state of a node that is always the leader.
+/// Applies commands to the state of one node. The nodes of a cluster must get the same entries in the same order.
 pub struct SimulatedLog {
     state: State,
     handle: Handle,
     applied: watch::Sender<Index>,
     on_change: Box<dyn FnMut(Vec<Event>) + Send>,
-    /// A closed status channel would mean that the node has stopped.
-    _status: watch::Sender<Arc<NodeStatus>>,
+    status: watch::Sender<Arc<NodeStatus>>,
 }
+
+/// Arguments of [`SimulatedLog::attach`].
+pub struct SimulatedLogParams {
+    /// The identity of the node.
+    pub identity: Identity,
+    /// The members of its cluster.
+    pub members: Configuration,
+    /// The state machine.
+    pub state: State,
+    /// Metrics of the log writer.
+    pub metrics: Arc<WriterMetrics>,
+    /// Called with the events of each applied entry.
+    pub on_change: Box<dyn FnMut(Vec<Event>) + Send>,
+}
+
+/// Receives the outcome of a command once its node has applied it.
+pub type PendingOutcome = oneshot::Receiver<Result<Outcome, ProposeError>>;
 
 /// The queue of requests to a [`SimulatedLog`].
 pub struct LogRequests(mpsc::Receiver<NodeRequest>, Arc<PendingOperations>);
@@ -36,20 +55,38 @@ pub enum LogRequest {
 }
 
 impl SimulatedLog {
-    /// Takes the place of [`super::Node::start`].
+    /// Takes the place of [`super::Node::start`] for a single node.
     ///
     /// # Errors
     /// The state machine fails.
     pub fn start(parts: NodeParams) -> anyhow::Result<(SimulatedLog, Handle, LogRequests)> {
+        let members = parts.recovered.configurations.last();
+        let members = members.map(|(_, members)| members.clone()).unwrap_or_default();
+        let first_entry = members.encode();
+        let (mut log, handle, requests) = SimulatedLog::attach(SimulatedLogParams {
+            identity: parts.identity,
+            members,
+            state: parts.state,
+            metrics: parts.writer.metrics(),
+            on_change: parts.on_change,
+        });
+        log.apply(EntryKind::Configuration, first_entry)?;
+        anyhow::ensure!(
+            log.execute(&Command::OpenSession)? == Outcome::SessionOpened,
+            "failed to open the write session"
+        );
+        Ok((log, handle, requests))
+    }
+
+    /// Applies nothing. Before the node can write, the caller must commit the members and [`Command::OpenSession`].
+    pub fn attach(parts: SimulatedLogParams) -> (SimulatedLog, Handle, LogRequests) {
         let identity = parts.identity;
         let mut status = NodeStatus::of(identity);
         status.raft.role = RoleKind::Leader;
         status.raft.leader = Some(identity.id);
-        let members = parts.recovered.configurations.last();
-        status.raft.configuration = members.map(|(_, members)| members.clone()).unwrap_or_default();
-        let members = status.raft.configuration.encode();
+        status.raft.configuration = parts.members;
         let status = watch::Sender::new(Arc::new(status));
-        let applied = watch::Sender::new(Index(0));
+        let applied = watch::Sender::new(parts.state.last_applied().id.index);
         let (requests, queue) = mpsc::channel(QUEUED_REQUESTS_MAX);
         let pending = Arc::new(PendingOperations::new(&identity));
         let shared = Arc::new(HandleState {
@@ -71,24 +108,51 @@ impl SimulatedLog {
                 events: mpsc::channel(1).0.downgrade(),
                 apply: None,
                 load: None,
-                log: parts.writer.metrics(),
+                log: parts.metrics,
                 submitted: Arc::default(),
             },
         });
         let handle = Handle { shared };
-        let mut log = SimulatedLog {
+        let log = SimulatedLog {
             state: parts.state,
             handle: handle.clone(),
             applied,
             on_change: parts.on_change,
-            _status: status,
+            status,
         };
-        log.apply(EntryKind::Configuration, members)?;
-        anyhow::ensure!(
-            log.execute(&Command::OpenSession)? == Outcome::SessionOpened,
-            "failed to open the write session"
-        );
-        Ok((log, handle, LogRequests(queue, pending)))
+        (log, handle, LogRequests(queue, pending))
+    }
+
+    /// Sets the leader that the node knows.
+    pub fn set_leader(&self, leader: Option<NodeId>) {
+        self.status.send_modify(|status| {
+            let status = Arc::make_mut(status);
+            status.raft.leader = leader;
+            status.raft.role = if leader == Some(status.identity.id) {
+                RoleKind::Leader
+            } else {
+                RoleKind::Follower
+            };
+        });
+    }
+
+    /// An inbox that drops all Raft messages.
+    pub fn inbox() -> Inbox {
+        Inbox {
+            messages: mpsc::channel(1).0,
+            unreachable: mpsc::channel(1).0,
+            load: Arc::default(),
+        }
+    }
+
+    /// The index of the last applied entry.
+    pub fn applied(&self) -> Index {
+        *self.applied.borrow()
+    }
+
+    /// Stops the log, and returns the state machine for the next start of the node.
+    pub fn into_state(self) -> State {
+        self.state
     }
 
     /// Commits a write, or confirms a read.
@@ -110,9 +174,19 @@ impl SimulatedLog {
     /// # Errors
     /// The state machine fails.
     pub fn execute(&mut self, command: &Command) -> anyhow::Result<Outcome> {
+        let (payload, mut outcome) = self.propose(command)?;
+        self.apply(EntryKind::Command, payload)?;
+        Ok(outcome.try_recv()??)
+    }
+
+    /// Encodes a command of this node as a log entry.
+    ///
+    /// # Errors
+    /// Too many operations are pending.
+    pub fn propose(&self, command: &Command) -> anyhow::Result<(Bytes, PendingOutcome)> {
         let shared = &self.handle.shared;
         let mut payload = Bytes::new();
-        let (_, mut outcome) = shared.pending.register(true, None, |counter, watermark| {
+        let (_, outcome) = shared.pending.register(true, None, |counter, watermark| {
             payload = command.encode(
                 OperationId {
                     counter,
@@ -122,8 +196,7 @@ impl SimulatedLog {
             );
             payload.clone()
         })?;
-        self.apply(EntryKind::Command, payload)?;
-        Ok(outcome.try_recv()??)
+        Ok((payload, outcome))
     }
 
     /// Rebuilds the state from the tables, as a restart does.
@@ -137,7 +210,11 @@ impl SimulatedLog {
         Ok(())
     }
 
-    fn apply(&mut self, kind: EntryKind, payload: Bytes) -> anyhow::Result<()> {
+    /// Applies the next entry.
+    ///
+    /// # Errors
+    /// The state machine fails.
+    pub fn apply(&mut self, kind: EntryKind, payload: Bytes) -> anyhow::Result<()> {
         let last = self.state.last_applied();
         let id = EntryId {
             index: last.id.index.next(),
@@ -148,10 +225,13 @@ impl SimulatedLog {
             .apply(&[Entry::with_checksum(id, kind, payload, last.checksum)])?;
         (self.on_change)(done.events);
         self.applied.send_replace(id.index);
-        let outcomes = done
-            .applied
-            .iter()
-            .filter_map(|it| Some((it.operation?.counter, it.outcome)));
+        let session = self.handle.shared.session;
+        let outcomes = done.applied.iter().filter_map(|applied| {
+            let own = applied
+                .operation
+                .filter(|operation| operation.is_same_session(&session))?;
+            Some((own.counter, applied.outcome))
+        });
         self.handle.shared.pending.complete(outcomes.collect());
         Ok(())
     }
