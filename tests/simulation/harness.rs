@@ -14,6 +14,11 @@ use rnacos::server::simulation::SimulatedNode;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 
+/// The password of all users.
+pub(crate) const PASSWORD: &str = "simulated-password";
+/// With the lowest cost that bcrypt allows.
+pub(crate) const PASSWORD_HASH: &str = "$2b$04$hfOVEPakAS/DZiP/Q5fJSuK1DqoQKFRbbcjLGBNS1REFftKntK1fa";
+
 thread_local! {
     /// The start of the run, on the runtime's thread and on its blocking thread.
     static START: RefCell<Arc<OnceLock<tokio::time::Instant>>> = RefCell::default();
@@ -40,7 +45,13 @@ pub(crate) fn in_virtual_time<T>(work: impl Future<Output = T>) -> T {
     START.set(Arc::clone(&start));
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_all().start_paused(true).max_blocking_threads(1);
-    builder.on_thread_start(move || START.set(Arc::clone(&start)));
+    #[cfg(debug_assertions)]
+    let bug = domain::injected_bugs::SIMULATED_BUG.get();
+    builder.on_thread_start(move || {
+        START.set(Arc::clone(&start));
+        #[cfg(debug_assertions)]
+        domain::injected_bugs::SIMULATED_BUG.set(bug);
+    });
     // The results of blocking work arrive in real time, so they are taken only when no other task can run.
     builder.global_queue_interval(u32::MAX).event_interval(u32::MAX);
     builder.build().expect("a runtime").block_on(async {

@@ -5,6 +5,7 @@
 #![cfg(any(debug_assertions, feature = "simulation"))]
 
 mod harness;
+mod inheritance;
 mod migration;
 mod promotion;
 mod releases;

@@ -17,12 +17,9 @@ use tempfile::TempDir;
 use tokio::task::{JoinHandle, spawn_local};
 
 use super::model::{Config, NAMESPACES, Slot, USERS, User, Version, slots};
-use crate::harness::{Verdict, data_directory, exchange, settings, start_node};
+use crate::harness::{PASSWORD, PASSWORD_HASH, Verdict, data_directory, exchange, settings, start_node};
 
 pub(super) const ADMIN: User = "admin";
-const PASSWORD: &str = "simulated-password";
-/// With the lowest cost that bcrypt allows.
-const PASSWORD_HASH: &str = "$2b$04$hfOVEPakAS/DZiP/Q5fJSuK1DqoQKFRbbcjLGBNS1REFftKntK1fa";
 
 thread_local! {
     static NODE: RefCell<Option<SimulatedNode>> = const { RefCell::new(None) };
