@@ -29,6 +29,10 @@ class App(Sdk):
         options = ["-parameters", "-d", self.folder / "classes", "-cp", self.folder / "lib/*"]
         self.run("javac", *options, *(files if self.uses_line_protocol else files[:1]))
 
+    def in_namespace(self, command: list[str], namespace: str) -> list[str]:
+        """Changes the command of `start` so that the application runs in this namespace."""
+        raise NotImplementedError
+
     def java(self, scratch):
         return [*java(scratch, "256m"), "-cp", f"{self.folder}/classes:{self.folder}/lib/*", "app.Application"]
 
@@ -36,6 +40,7 @@ class App(Sdk):
 class Spring(App):
     """The provider greets with a word from the config `greeting.properties`, and notices when it changes."""
 
+    domains: tuple[str, ...] = ("app", "child-app")
     configured = True
 
     def start(self, scratch, role, name, service, servers):
@@ -57,6 +62,9 @@ class Spring(App):
             f"--spring.config.import=optional:nacos:{service}.properties?refreshEnabled=true",
         ]
 
+    def in_namespace(self, command: list[str], namespace: str) -> list[str]:
+        return [*command, *(f"--spring.cloud.nacos.{part}.namespace={namespace}" for part in ("config", "discovery"))]
+
 
 class SpringJdbc(Spring):
     """The same application with a connection pool. The role `database` returns the user of a database session."""
@@ -76,6 +84,7 @@ class SpringJdbc(Spring):
 
 
 class Dubbo(App):
+    domains = ("app", "child-app", "child-dubbo")
     configured = False
     # Dubbo has its own JSON library.
     uses_line_protocol = False
@@ -86,11 +95,15 @@ class Dubbo(App):
             registry += f"?backup={','.join(servers[1:])}"
         return [*self.java(scratch), role, name, registry]
 
+    def in_namespace(self, command: list[str], namespace: str) -> list[str]:
+        *words, registry = command
+        return [*words, f"{registry}{'&' if '?' in registry else '?'}namespace={namespace}"]
+
 
 class Gateway(Spring):
     """The consumer is Spring Cloud Gateway. It creates a route for each service of the registry."""
 
-    domains = ("app", "gateway")
+    domains = ("app", "child-app", "gateway")
     configured = False
 
     def start(self, scratch: str, role: str, name: str, service: str, servers: list[str]) -> list[str]:

@@ -2,7 +2,10 @@
 
 import json
 import time
+from collections.abc import Sequence
+from pathlib import Path
 
+from client import Client
 from testkit import equal
 
 
@@ -15,11 +18,18 @@ class AppGroup:
         # providers.
         self.service = f"greeter-{run.key().data_id}"
 
-    def start_app(self, role, name):
+    def start_app(self, role: str, name: str, namespace: str | None = None, options: Sequence[str] = ()) -> Client:
+        """With `--inherited`, a consumer runs in the child by default. `options` are those of the JVM."""
         run = self.run
-        return run.another(
-            name, lambda scratch: run.sdk.start(scratch, role, name, self.service, run.cluster.addresses)
-        )
+        if namespace is None and role == "consumer":
+            namespace = run.cluster.child
+
+        def command(scratch: Path) -> list[str]:
+            java, *arguments = run.sdk.start(scratch, role, name, self.service, run.cluster.addresses)
+            words = [java, *options, *arguments]
+            return run.sdk.in_namespace(words, namespace) if namespace else words
+
+        return run.another(name, command)
 
     def set_greeting(self, word):
         if self.run.sdk.configured:

@@ -6,7 +6,7 @@ import time
 
 from client import ClientUnavailable, SdkError
 from cluster import TOKEN_SECONDS
-from harness import Listener
+from harness import Key, Listener, Run
 from testkit import check, equal, eventually, repeating
 
 
@@ -24,6 +24,10 @@ def basics(run):
     a.remove(key)
 
 
+def read_fields(run: Run, key: Key) -> dict[str, str | None]:
+    return {"dataId": key.data_id, "group": key.group, "tenant": run.cluster.child}
+
+
 def unicode(run):
     """Texts with any characters are returned unchanged with the right MD5, and listeners are notified once."""
     a, b, key = run.client("a"), run.client("b"), run.key()
@@ -38,7 +42,7 @@ def unicode(run):
         a.publish(key, content)
         equal(a.get(key), content, f"text {number}")
         b.eventually(key, content, f"text {number} read by another client")
-        status, _, headers = run.node(0).exchange("GET", "/v1/cs/configs", {"dataId": key.data_id, "group": key.group})
+        status, _, headers = run.node(0).exchange("GET", "/v1/cs/configs", read_fields(run, key))
         equal(status, 200, "read over HTTP")
         equal(headers.get("content-md5", md5(content)), md5(content), "Content-MD5")
     listener = b.watch(key)
@@ -61,7 +65,7 @@ def login(run):
     admin, key = run.client("admin"), run.key()
     admin.publish(key, "one")
     name = f"reader-{key.data_id}"
-    resource = f"public:{key.group}:config/{key.data_id}"
+    resource = f"{run.cluster.child or 'public'}:{key.group}:config/{key.data_id}"
     reader = run.client("reader", node=1, login=run.cluster.user(name, resource, "r"))
     reader.eventually(key, "one", "read by a read-only user")
     listener = reader.watch(key)
@@ -82,7 +86,8 @@ def expired(run):
     """A client continues to read, write and listen after its token has expired."""
     admin, key = run.client("admin"), run.key()
     name = f"worker-{key.data_id}"
-    worker = run.client("worker", node=1, login=run.cluster.user(name, f"public:{key.group}:config/*", "rw"))
+    resource = f"{'*' if run.cluster.child else 'public'}:{key.group}:config/*"
+    worker = run.client("worker", node=1, login=run.cluster.user(name, resource, "rw"))
     listener = admin.watch(key)
     begun, number = time.monotonic(), 0
     while time.monotonic() - begun < 1.1 * TOKEN_SECONDS:
@@ -184,7 +189,7 @@ def held(run):
 
     def reports():
         # The client may report any of this machine's addresses, and every node must give the answer.
-        queries = [{"ip": ip, "dataId": key.data_id, "group": key.group} for ip in run.own_addresses()]
+        queries = [{"ip": ip, **read_fields(run, key)} for ip in run.own_addresses()]
         return [run.node(2).exchange("GET", "/v1/cs/metrics/cluster", query, timeout=10)[:2] for query in queries]
 
     wanted = f"what it holds:{md5('what it holds')}"
@@ -303,7 +308,7 @@ def tag(run):
     check(a.call("tag", key, content="tagged", tag="blue"), "publishing a tag failed")
     time.sleep(1)
     equal(a.get(key), "formal", "read without the tag")
-    where = {"dataId": key.data_id, "group": key.group}
+    where = read_fields(run, key)
     equal(run.node(0).request("GET", "/v1/cs/configs", tag="blue", **where), "tagged", "read with the tag")
 
 

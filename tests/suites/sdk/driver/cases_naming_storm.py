@@ -17,8 +17,9 @@ def push_count(run: Run) -> int:
 
 def connect_subscriber(run: Run, group: str) -> Registry:
     """With `--login`, the subscriber may only read the services of this group."""
-    login = run.cluster.user("storm-reader", f"public:{group}:naming/*", "r") if run.login else None
-    return Registry(run, "subscriber", [run.node(0).address], run.another("subscriber"), login)
+    resource = f"{run.cluster.child or 'public'}:{group}:naming/*"
+    login = run.cluster.user("storm-reader", resource, "r") if run.login else None
+    return Registry(run, "subscriber", [run.node(0).address], run.another("subscriber"), login, run.cluster.child)
 
 
 def storm(run: Run) -> None:

@@ -2,16 +2,21 @@
 
 import os
 from pathlib import Path
+from typing import cast
 
 import testkit
 
 # Lifetime of login tokens. It is so short that every SDK has to renew its token within a run. The Java SDK checks this
 # every 5 s, and renews the token in the last tenth of its lifetime.
 TOKEN_SECONDS = 120
+CHILD = "sdk-child"
 
 
 class Node(testkit.Node):
     """A node of rnacos or of r-nacos."""
+
+    # The namespace in which the cases read what they write in `public`; None if that is `public` itself.
+    reads_in: str | None = None
 
     def __init__(self, *arguments, **settings):
         super().__init__(*arguments, **settings)
@@ -31,6 +36,8 @@ class Cluster(testkit.Cluster):
     """With `login` there is an administrator, and with `required` every client needs a login."""
 
     node_class = Node
+    # The child of `public` in which the cases read, with `--inherited`.
+    child: str | None = None
 
     def __init__(self, server, scratch, count, login=False, required=True, **settings):
         if login:
@@ -44,6 +51,27 @@ class Cluster(testkit.Cluster):
     @property
     def addresses(self):
         return [node.address for node in self.nodes]
+
+    def read_in_child(self) -> None:
+        """Creates a child of `public`, in which the cases read from now on."""
+        self.add_child(CHILD)
+        self.child = CHILD
+        for node in self.nodes:
+            cast(Node, node).reads_in = CHILD
+
+    def add_child(self, namespace: str) -> None:
+        """Creates a namespace that inherits the configs and services of `public`, and waits until all nodes have it."""
+        link = {"namespaceId": namespace, "parent": "public", "services": True}
+
+        def create() -> str:
+            return self.nodes[0].request("POST", "/v3/console/rnacos/namespaces/children", **link)
+
+        def is_known() -> bool:
+            return all(f'"{namespace}"' in node.request("GET", "/v1/console/namespaces") for node in self.nodes)
+
+        # A new cluster reaches the feature level of links only shortly after its start.
+        testkit.eventually(f"creating {namespace}", create, within=30, retried=(testkit.Refused,))
+        testkit.wait(f"all nodes have {namespace}", is_known)
 
     def forget_tokens(self):
         """The next request to each node begins with a login."""

@@ -11,6 +11,8 @@ from client import Client, ClientUnavailable, SdkError
 from testkit import CheckFailed, check, eventually, execute, short
 
 Key = collections.namedtuple("Key", "data_id group")
+# The operations that a client with `reads_in` sends to that namespace.
+READS = {"get", "listen", "instances", "select", "pick", "subscribe", "unsubscribe", "services"}
 
 
 class Run(contextlib.ExitStack):
@@ -41,10 +43,14 @@ class Run(contextlib.ExitStack):
         return Key(f"{prefix}{self.name}-{next(self._numbers)}", f"G_{self.sdk.name}")
 
     def client(self, name, node=0, namespace="", servers=None, login=None):
-        self.clients.append(
-            ConfigClient(self, name, servers or [self.node(node).address], None, login, namespace=namespace)
-        )
+        servers = servers or [self.node(node).address]
+        reads_in = self.child_of(namespace)
+        self.clients.append(ConfigClient(self, name, servers, None, login, reads_in, namespace=namespace))
         return self.clients[-1]
+
+    def child_of(self, namespace: str) -> str | None:
+        """With `--inherited`, the namespace in which a client of `public` reads."""
+        return self.cluster.child if namespace in ("", "public") else None
 
     def pair(self):
         """Two clients for configs, on different nodes if there are several."""
@@ -109,26 +115,48 @@ class Run(contextlib.ExitStack):
     def close_clients(self):
         """Closes all clients at the same time, since the Python SDK needs up to 5 s for each."""
         with contextlib.suppress(ClientUnavailable):
-            for call in [self.process.begin("close", client=client.name) for client in self.clients]:
+            names = [name for client in self.clients for name in client.connected]
+            for call in [self.process.begin("close", client=name) for name in names]:
                 with contextlib.suppress(SdkError):
                     self.process.finish(call)
 
 
 class Session:
-    """A client object within an SDK's process. Subclasses have the calls of the line protocol as methods."""
+    """A client object within an SDK's process. Subclasses have the calls of the line protocol as methods.
+
+    With `reads_in`, it is two client objects: one writes, and the other reads in that namespace. Each connects when it
+    is first used, so that a case can find the node of a reader.
+    """
 
     # Additional fields of `connect`.
     kind: dict[str, str] = {}
 
-    def __init__(self, run, name, servers, process=None, login=None, **more):
+    def __init__(self, run, name, servers, process=None, login=None, reads_in=None, **more):
         self.run, self.name, self.process = run, f"{run.name}-{name}", process or run.process
-        fields = {"namespace": "", "timeoutMs": 10000, **self.kind, **(login or run.login), **more}
-        self.process.call("connect", 60 * run.patience, client=self.name, servers=servers, **fields)
+        self.options = {"servers": servers, "namespace": "", "timeoutMs": 10000, **self.kind}
+        self.options |= (login or run.login) | more
+        self.reads_in = reads_in
+        self.connected = []
+        if reads_in is None:
+            self.connect(self.name)
+
+    def connect(self, name: str, **options: str) -> str:
+        if name not in self.connected:
+            self.process.call("connect", 60 * self.run.patience, client=name, **(self.options | options))
+            self.connected.append(name)
+        return name
+
+    def client_for(self, op: str) -> str:
+        """The name of the client object that runs this operation."""
+        if self.reads_in and op in READS:
+            return self.connect(f"{self.name}-in-child", namespace=self.reads_in)
+        return self.connect(self.name)
 
 
 class ConfigClient(Session):
     def begin(self, op, key, **fields):
-        return self.process.begin(op, client=self.name, dataId=key.data_id, group=key.group, timeoutMs=10000, **fields)
+        client = self.client_for(op)
+        return self.process.begin(op, client=client, dataId=key.data_id, group=key.group, timeoutMs=10000, **fields)
 
     def finish(self, call, within=30):
         return self.process.finish(call, within * self.run.patience)

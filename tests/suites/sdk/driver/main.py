@@ -12,6 +12,7 @@ import broken
 import cases_ai
 import cases_apps
 import cases_config
+import cases_inheritance
 import cases_maintainer
 import cases_naming
 import cases_naming_faults
@@ -45,7 +46,13 @@ DOMAINS: dict[str, list] = {
     "sentinel": cases_apps.SENTINEL,
     "seata": cases_apps.SEATA,
     "maintainer": cases_maintainer.CASES,
+    "child": cases_inheritance.CASES,
+    "child-app": cases_inheritance.APPLICATIONS,
+    "child-dubbo": cases_inheritance.DUBBO,
 }
+# The domains that need `--inherited`, and all that it runs.
+CHILD_DOMAINS = ("child", "child-app", "child-dubbo")
+INHERITED_DOMAINS = ("config", "naming", "app", "gateway", *CHILD_DOMAINS)
 CASES = [case for cases in DOMAINS.values() for case in cases]
 # These cases start their own servers.
 SELF_CONTAINED = cases_secrets.CASES + cases_secrets_database.CASES + cases_secrets_backup.CASES
@@ -94,6 +101,9 @@ def arguments():
     )
     parser.add_argument("--login", action="store_true", help="applications need a login: every client has one")
     parser.add_argument(
+        "--inherited", action="store_true", help="the cases write in a parent namespace, and read in its child"
+    )
+    parser.add_argument(
         "--together",
         action="store_true",
         help="instead of cases: `config put --wait` beside one listener of each SDK on three nodes",
@@ -135,6 +145,8 @@ def arguments():
     options.idles = options.idle is not None
     if options.idles and options.domain:
         parser.error("--idle covers both domains; choose steps with --case")
+    if options.domain in CHILD_DOMAINS and not options.inherited:
+        parser.error(f"--domain {options.domain} needs --inherited")
     return options
 
 
@@ -147,6 +159,10 @@ def main():
     cases = choose(options.case, {case[0]: case for case in steps})
     if options.domain:
         cases = [case for case in cases if case in DOMAINS[options.domain]]
+    if steps is CASES:
+        cases = [case for case in cases if is_in_mode(case, options.inherited)]
+        if not cases:
+            raise SystemExit("none of these cases runs with these options; see --inherited")
     if not options.case and steps is CASES:
         cases = [case for case in cases if PARTS.index(case[2]) <= PARTS.index(options.part)]
     counts = [options.nodes] if options.nodes else [1, 3]
@@ -175,7 +191,13 @@ def main():
         else:
             work = [(sdk, count) for count in counts for sdk in ready]
             cells = testkit.parallel(lambda one: run_sdk(suite, *one, cases, options), work, options.jobs)
-            report(suite, ready, counts, cases, dict(zip(work, cells)))
+            report(suite, ready, counts, cases, dict(zip(work, cells)), options.inherited)
+
+
+def is_in_mode(case: tuple, is_inherited: bool) -> bool:
+    if is_inherited:
+        return any(case in DOMAINS[domain] for domain in INHERITED_DOMAINS)
+    return not any(case in DOMAINS[domain] for domain in CHILD_DOMAINS)
 
 
 def run_together(suite, ready, options):
@@ -237,12 +259,17 @@ def run_sdk(suite, sdk, count, cases, options, bug=""):
     cluster = Cluster(options.server, scratch / "servers", size, options.login, **({"SEEDED_BUG": bug} if bug else {}))
     try:
         cluster.start()
+        if options.inherited:
+            cluster.read_in_child()
         for name, case, _, nodes in applicable_cases(sdk, cases):
             if nodes not in (0, count):
                 cells[name] = (" ", 0, "")
                 continue
             if name in ("login", "expired") and not options.login:
                 cells[name] = ("-", 0, "only with --login")
+                continue
+            if options.inherited and name in cases_inheritance.NOT_INHERITED:
+                cells[name] = ("-", 0, cases_inheritance.NOT_INHERITED[name])
                 continue
             if name in sdk.cannot:
                 cells[name] = ("-", 0, sdk.cannot[name])
@@ -287,7 +314,7 @@ def run_case(name, case, sdk, cluster, process, options):
         return mark, time.monotonic() - began, text
 
 
-def report(suite, ready, counts, cases, results):
+def report(suite, ready, counts, cases, results, is_inherited):
     outcomes = []
     for count, (domain, known) in itertools.product(counts, DOMAINS.items()):
         shown = [case[0] for case in known if case in cases and case[3] in (0, count)]
@@ -304,6 +331,7 @@ def report(suite, ready, counts, cases, results):
                 row.append(f"{seconds:.1f}" if mark == "ok" else mark)
                 if mark != "-":
                     repeat = f"bash tests/suites/sdk/run --only {sdk.name} --nodes {count} --case {name}"
+                    repeat += " --inherited" if is_inherited else ""
                     outcomes.append((mark == "ok", f"{sdk.name} on {count}: {name}: {text}\n        {repeat}"))
             print(f"{sdk.name:7} {sdk.version[:8]:8} " + " ".join(f"{cell:>10}" for cell in row))
     for outcome in outcomes:

@@ -13,7 +13,8 @@ Service = collections.namedtuple("Service", "name group")
 
 def registry(run, name, node=0, namespace="", servers=None, process=None):
     """Creates a client for services, optionally in another process than that of the case."""
-    client = Registry(run, name, servers or [run.node(node).address], process, namespace=namespace)
+    servers = servers or [run.node(node).address]
+    client = Registry(run, name, servers, process, reads_in=run.child_of(namespace), namespace=namespace)
     if process is None:
         run.clients.append(client)
     return client
@@ -75,10 +76,8 @@ class Registry(Session):
     kind = {"domain": "naming"}
 
     def call(self, op, service, within=30, **fields):
-        fields = {"clusters": [], **fields}
-        return self.process.call(
-            op, within * self.run.patience, client=self.name, service=service.name, group=service.group, **fields
-        )
+        fields = {"client": self.client_for(op), "clusters": [], **fields}
+        return self.process.call(op, within * self.run.patience, service=service.name, group=service.group, **fields)
 
     def register(self, service, one):
         check(self.call("register", service, instance=one), "register failed")
@@ -169,6 +168,7 @@ def gaps(lists, addresses, since):
 
 def listed(node, service, namespace=None, clusters=None):
     """List from a node over HTTP, in the format of the line protocol; None if the node does not answer."""
+    namespace = namespace or node.reads_in
     key = {"serviceName": service.name, "groupName": service.group, "namespaceId": namespace, "clusters": clusters}
     reply = node.exchange("GET", "/v1/ns/instance/list", key | {"healthyOnly": False}, timeout=3)
     if reply.status != 200:

@@ -22,7 +22,7 @@ class Sdk:
     http = False
     tools: tuple[str, ...] = ()
     # Kinds of cases that use the SDK, and whether its process is started before a case.
-    domains: tuple[str, ...] = ("config", "secrets", "naming")
+    domains: tuple[str, ...] = ("config", "secrets", "naming", "child")
     stands = True
     # Maximum time in seconds until a subscriber learns of a change of a service, by a push or the next poll.
     push_timeout = 5
@@ -121,7 +121,7 @@ class Java(Sdk):
 class JavaAhead(Java):
     """Version 3.3, of which registries may have only nacos-client itself. Its libraries are those of 3.2."""
 
-    domains = ("config", "secrets", "naming", "ai")
+    domains = ("config", "secrets", "naming", "child", "ai")
     libraries = "3.2.1-2026.03.30"
 
     def folders(self):
@@ -197,7 +197,7 @@ class Python(Sdk):
 
 
 class Python3(Python):
-    domains = ("config", "secrets", "naming", "ai")
+    domains = ("config", "secrets", "naming", "child", "ai")
 
 
 class Python0(Python):
