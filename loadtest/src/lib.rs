@@ -9,6 +9,7 @@
 //! - [`authentication`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
 //! - [`capacity`]: memory and bytes sent at maximum scale; [`app_simulation`]: many applications over a working day;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
+//! - [`inheritance`]: the cost of inherited configs and services compared with own ones;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
@@ -35,6 +36,7 @@ pub mod follow;
 pub mod footprint;
 pub mod growth;
 pub mod idle_connections;
+pub mod inheritance;
 pub mod login_storm;
 pub mod mcp_polling;
 pub mod naming;

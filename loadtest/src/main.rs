@@ -25,6 +25,7 @@ mod cluster_cli;
 mod dns_cli;
 mod follow_cli;
 mod growth_cli;
+mod inheritance_cli;
 mod instructions_cli;
 mod naming_cli;
 mod service_list_cli;
@@ -66,6 +67,8 @@ enum Command {
     McpPolling(McpPollingArguments),
     /// Check that the cost of a query of the AI registry does not grow with the number of versions.
     AiVersions(AiVersionsArguments),
+    /// Check that notifications and reads in a child namespace cost little more than in a plain one.
+    Inheritance(inheritance_cli::InheritanceArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -308,6 +311,7 @@ fn main() -> anyhow::Result<()> {
             Command::IdleConnections(idle) => Box::pin(run_idle_connections(idle)).await,
             Command::McpPolling(polling) => Box::pin(run_mcp_polling(polling)).await,
             Command::AiVersions(arguments) => Box::pin(run_ai_versions(arguments)).await,
+            Command::Inheritance(arguments) => Box::pin(inheritance_cli::run(arguments)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
