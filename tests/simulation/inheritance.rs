@@ -85,6 +85,7 @@ struct Run {
     applications: Vec<Application>,
     /// Each registers the instances of one host.
     providers: Vec<Client>,
+    uses_links: bool,
     random: StdRng,
 }
 
@@ -104,7 +105,13 @@ fn child_looks_like_a_plain_namespace_with_the_effective_data() {
         "rejected stale reads",
         "rejected lists of a starting node",
     ];
-    run_seeds(20, &required, simulate);
+    run_seeds(20, &required, |seed| simulate(seed, true));
+}
+
+/// The control: the checks demand nothing of a child that a plain namespace does not do.
+#[test]
+fn plain_namespaces_pass_the_same_checks() {
+    run_seeds(5, &[], |seed| simulate(seed, false));
 }
 
 /// Optimized builds contain no injected bugs.
@@ -118,7 +125,8 @@ mod injected_bugs {
 
     fn assert_detected(bug: ServerBug, invariant: &str) {
         SIMULATED_BUG.set(Some(bug));
-        let violation = (0..SEEDS_MAX).find_map(|seed| in_virtual_time(super::simulate(seed)).violation);
+        let violation =
+            (0..SEEDS_MAX).find_map(|seed| in_virtual_time(super::simulate(seed, true)).violation);
         SIMULATED_BUG.set(None);
 
         let violation = violation.expect("a seed detects the bug");
@@ -151,7 +159,7 @@ mod injected_bugs {
     }
 }
 
-async fn simulate(seed: u64) -> Verdict {
+async fn simulate(seed: u64, uses_links: bool) -> Verdict {
     let work = async {
         let mut run = Run {
             cluster: Cluster::start().await,
@@ -159,6 +167,7 @@ async fn simulate(seed: u64) -> Verdict {
             recent: Vec::new(),
             applications: Vec::new(),
             providers: Vec::new(),
+            uses_links,
             random: StdRng::seed_from_u64(seed),
         };
         let violation = run.run().await.err();

@@ -207,6 +207,9 @@ impl Run {
     }
 
     async fn set_link(&mut self, child: Namespace, parent: Namespace) -> Checked {
+        if !self.uses_links {
+            return Ok(());
+        }
         let services = self.random.random_bool(0.8);
         let mut linked = self.model.clone();
         linked.links.insert(child, Link { parent, services });
