@@ -9,6 +9,7 @@ pub mod ai;
 pub mod audit;
 pub mod clients;
 pub mod configs;
+pub mod links;
 pub mod listeners;
 pub mod promotion;
 pub mod proposals;

@@ -105,6 +105,12 @@ pub fn is_mapping_name(group: &str, data_id: &str) -> bool {
     group == DUBBO_MAPPING_GROUP && is_interface_name(data_id)
 }
 
+/// Whether Dubbo applications write mappings or metadata in this group.
+pub(crate) fn is_dubbo_group(group: &str) -> bool {
+    let is_dubbo_2_mapping_group = group.strip_prefix("mapping-").is_some_and(is_interface_name);
+    group == DUBBO_MAPPING_GROUP || group == DUBBO_GROUP || is_dubbo_2_mapping_group || is_revision(group)
+}
+
 /// Whether a Data ID ends like that of a config file or a Dubbo rule, such as `app.yaml` or `shop.tag-router`.
 pub(crate) fn has_config_extension(data_id: &str) -> bool {
     let last_field = data_id.rsplit(':').next().unwrap_or(data_id);
@@ -140,8 +146,11 @@ fn is_service_metadata(group: &str, data_id: &str) -> bool {
 
 /// With `metadata-type=remote`, an application describes itself in a group that is the MD5 of its services.
 fn is_application_metadata(group: &str, data_id: &str) -> bool {
-    let is_revision = group.len() == 32 && group.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_revision && is_application_name(data_id)
+    is_revision(group) && is_application_name(data_id)
+}
+
+fn is_revision(group: &str) -> bool {
+    group.len() == 32 && group.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Whether this is a qualified Java name. Dubbo replaces the `$` of a nested type with underscores.

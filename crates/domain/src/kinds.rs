@@ -287,7 +287,12 @@ impl StoredKind {
     pub fn audit_actions(self) -> &'static [Action] {
         use Action as A;
         match self {
-            Namespace => &[A::NamespaceCreate, A::NamespaceUpdate, A::NamespaceDelete],
+            Namespace => &[
+                A::NamespaceCreate,
+                A::NamespaceUpdate,
+                A::NamespaceDelete,
+                A::NamespaceLink,
+            ],
             Config | Gray | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
             Prompt => &[A::PromptChange, A::PromptDelete],
             Skill => &[A::SkillChange, A::SkillDelete],

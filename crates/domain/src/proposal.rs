@@ -13,6 +13,7 @@ mod changes;
 pub mod exemptions;
 mod gray_steps;
 mod index;
+mod linked_rules;
 mod newer_secrets;
 pub mod prompt_or_skill_view;
 mod repetition;
@@ -402,6 +403,11 @@ pub enum ProposalError {
         "the rotation is outdated, because the secret or the configs that use it have changed: set the secret again"
     )]
     RotationOutdated,
+    /// The new approval rules would leave a rule of a child stricter than those of its parent.
+    #[error(
+        "changes in a parent namespace would bypass an approval rule of its child: give the parent the same rule"
+    )]
+    StricterChild,
 }
 
 type Result<T> = std::result::Result<T, ProposalError>;

@@ -11,6 +11,7 @@ mod gray;
 mod history;
 mod history_v3;
 mod import_export;
+mod inheritance;
 pub(crate) mod listener;
 mod metadata;
 pub(super) mod openapi;
@@ -39,6 +40,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     gray::ROUTE_TABLE,
     history::ROUTE_TABLE,
     history_v3::ROUTE_TABLE,
+    inheritance::ROUTE_TABLE,
     listener::ROUTE_TABLE,
     metadata::ROUTE_TABLE,
     promotion::ROUTE_TABLE,

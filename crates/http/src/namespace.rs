@@ -1,6 +1,7 @@
 //! HTTP routes for managing namespaces.
 
 mod counts;
+mod links;
 mod v1;
 mod v2;
 mod v3;
@@ -14,6 +15,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     v2::ROUTE_TABLE,
     v3::ROUTE_TABLE,
     counts::ROUTE_TABLE,
+    links::ROUTE_TABLE,
 ];
 
 /// Response types of the routes that Nacos also has.

@@ -8,6 +8,7 @@ pub mod gray_releases;
 pub mod gray_steps;
 mod history;
 pub mod import_export;
+mod inheritance;
 mod injected_bugs;
 pub mod listen;
 mod listeners;

@@ -1,5 +1,6 @@
 //! Operations on namespaces.
 
+pub mod link;
 pub mod quota;
 pub mod settings;
 
@@ -11,9 +12,9 @@ use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::kinds::StoredKind;
-use domain::model::{NamespaceId, validate};
-use domain::namespace::{NamespaceError, NamespaceFields, Summary};
-use domain::state::{Command, Outcome, Reader};
+use domain::model::{NamespaceId, Reason, validate};
+use domain::namespace::{Link, NamespaceError, NamespaceFields, Summary};
+use domain::state::{Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -65,6 +66,7 @@ impl Namespaces {
                 config_count,
                 quota: domain::namespace::NOMINAL_CONFIG_QUOTA,
                 kind: 2,
+                link: None,
             }
         };
         Ok(ids.into_iter().map(summary).collect())
@@ -137,20 +139,70 @@ impl Namespaces {
         }
     }
 
-    /// Deletes a namespace but not its content. Nothing happens if it does not exist or is the default one, as in
-    /// Nacos.
+    /// Sets or ends the link of a namespace to its parent. Nothing is written if the namespace has this link already.
     ///
     /// # Errors
-    /// The Raft write fails.
+    /// The link is not allowed, or the Raft write fails.
+    pub async fn set_link(&self, id: &NamespaceId, link: Option<Link>, caller: &Caller) -> Result<()> {
+        if self.state.namespace_links().get(id.as_str()) == link.as_ref() {
+            return Ok(());
+        }
+        self.check_links_enabled()?;
+
+        let command = Command::NamespaceLink { id: id.clone(), link };
+        match self.log.propose(caller, command).await? {
+            Outcome::NamespaceDone => Ok(()),
+            rejection => Err(link_rejection_error(id, rejection)),
+        }
+    }
+
+    fn check_links_enabled(&self) -> Result<()> {
+        if self.state.has_feature(Feature::ParentNamespaces) {
+            return Ok(());
+        }
+        Err(Error::FeatureLevel(
+            "parent namespaces require feature level 9: finish the upgrade of all nodes first".to_owned(),
+        ))
+    }
+
+    /// Deletes a namespace but not its content, and ends its link. Nothing happens if it does not exist or is the
+    /// default one, as in Nacos.
+    ///
+    /// # Errors
+    /// The namespace is a parent, or the Raft write fails.
     pub async fn delete(&self, id: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         if key.is_default() {
             return Ok(());
         }
         match self.log.propose(caller, Command::NamespaceDelete(key)).await? {
+            Outcome::NamespaceRefused(NamespaceError::HasChildren) => Err(Error::Conflict(format!(
+                "namespace {id} cannot be deleted, because other namespaces inherit from it: end their links first"
+            ))),
             Outcome::NamespaceDone | Outcome::NamespaceRefused(_) => Ok(()),
             other => Err(unexpected_outcome_error(other)),
         }
+    }
+}
+
+fn link_rejection_error(id: &NamespaceId, rejection: Outcome) -> Error {
+    match rejection {
+        Outcome::NamespaceRefused(NamespaceError::Missing) => Error::NoNamespace { id: id.to_string() },
+        Outcome::NamespaceRefused(NamespaceError::Exists) => Error::NamespaceTaken { id: id.to_string() },
+        Outcome::NamespaceRefused(NamespaceError::BuiltIn) => {
+            Error::Invalid("the namespace public can be a parent, but cannot have one".to_owned())
+        }
+        Outcome::NamespaceRefused(reason) => {
+            Error::Invalid(format!("failed to set the parent of namespace {id}: {reason}"))
+        }
+        Outcome::ApprovalMissing => Error::rejected(
+            Reason::ApprovalRequired,
+            format!(
+                "namespace {id} or one of its descendants has approval rules, so its parent can only be changed in an \
+                 emergency: add --emergency, which needs the role ROLE_EMERGENCY"
+            ),
+        ),
+        other => unexpected_outcome_error(other),
     }
 }
 

@@ -544,8 +544,18 @@ self.check_predecessors_approved(existing.clone()).await?;
             }
         }
 
-        // A stored rule must stay valid, because removing it needs approvals.
         let all_rules = self.state.approval_rules();
+        let completed = all_rules.with_stored_roles(&namespace, rules);
+        let links = self.state.namespace_links();
+        if let Some((child, parent)) = all_rules.find_stricter_child(&links, &namespace, &completed) {
+            return Err(Error::Conflict(format!(
+                "namespace {child} inherits from {parent}, so changes in {parent} would bypass an approval rule of \
+                 {child}: {parent} needs the same rule, or one for all configs, with as many approvals and the same \
+                 approver role"
+            )));
+        }
+
+        // A stored rule must stay valid, because removing it needs approvals.
         let stored = all_rules.for_namespace(&namespace);
         let is_stored = |rule: &Rule| stored.iter().any(|other| other.has_same_patterns(rule));
         let mut new_rules = rules.iter().filter(|rule| !is_stored(rule));

@@ -24,7 +24,7 @@ pub struct Envelope {
     /// The command. A node stops applying entries if the kind is unknown.
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44, 45, 46"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44, 45, 46, 47"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -117,6 +117,9 @@ pub mod envelope {
         /// Records that a push has found configs equal to its files. Level 9.
         #[prost(message, tag = "46")]
         ConfigAdopt(super::ConfigAdopt),
+        /// Sets or ends the link of a namespace to its parent. Level 9.
+        #[prost(message, tag = "47")]
+        NamespaceLink(super::NamespaceLink),
     }
 }
 /// An update of the state of the sync with a remote registry; see crates/domain/src/follow.
@@ -1185,6 +1188,25 @@ pub struct NamespaceDelete {
     /// Id of the namespace.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NamespaceLink {
+    /// Id of the child.
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    /// Absent: the link ends.
+    #[prost(message, optional, tag = "2")]
+    pub link: ::core::option::Option<ParentLink>,
+}
+/// The link of a namespace to its parent.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ParentLink {
+    /// Id of the parent; empty for the default namespace.
+    #[prost(string, tag = "1")]
+    pub parent: ::prost::alloc::string::String,
+    /// Whether services are inherited too.
+    #[prost(bool, tag = "2")]
+    pub services: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TrimHistory {

@@ -240,6 +240,15 @@ pub struct NamespaceRow {
     /// Milliseconds since the epoch.
     #[prost(int64, tag = "5")]
     pub modified_ms: i64,
+    /// Absent if the namespace has no parent. Level 9.
+    #[prost(message, optional, tag = "6")]
+    pub link: ::core::option::Option<super::command::ParentLink>,
+    /// The namespaces from which it has inherited through earlier links, latest first. Level 9.
+    #[prost(string, repeated, tag = "7")]
+    pub former_ancestors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The namespace was deleted, and the row is kept only for `former_ancestors`. Level 9.
+    #[prost(bool, tag = "8")]
+    pub deleted: bool,
 }
 /// Stored settings of a service.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -31,7 +31,8 @@ const BETA_PRIORITY: i32 = i32::MAX;
 const TAG_PRIORITY: i32 = i32::MAX - 1;
 /// Default priority of a label-based gray version.
 pub const LABEL_PRIORITY: i32 = i32::MAX - 2;
-/// The label of a connection that only reads stable versions, such as that of a replica. No gray rule matches it.
+/// The label of a connection that only reads stable versions, such as that of a replica. No gray rule matches it, and
+/// it inherits no configs.
 pub const STABLE_ONLY_LABEL: &str = "rnacos.stableOnly";
 /// Prefix of application-defined labels.
 const APP_LABEL_PREFIX: &str = "app_";

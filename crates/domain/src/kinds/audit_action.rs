@@ -31,6 +31,7 @@ actions! {
     NamespaceCreate: "namespace.create",
     NamespaceUpdate: "namespace.update",
     NamespaceDelete: "namespace.delete",
+    NamespaceLink: "namespace.link",
     ServiceCreate: "service.create",
     ServiceUpdate: "service.update",
     ServiceDelete: "service.delete",

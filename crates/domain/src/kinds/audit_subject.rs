@@ -176,6 +176,20 @@ pub enum AuditNote {
         /// Maximum number of configs.
         configs: u64,
     },
+    /// The namespace had this parent before the change.
+    PreviousParent {
+        /// ID of the parent.
+        parent: String,
+        /// Whether services were inherited too.
+        services: bool,
+    },
+    /// The namespace has this parent after the change. Without this note, the link has ended.
+    Parent {
+        /// ID of the parent.
+        parent: String,
+        /// Whether services are inherited too.
+        services: bool,
+    },
     /// The namespace has a color.
     Colour {
         /// The color.

@@ -42,6 +42,12 @@ impl ConfigKey {
         }
     }
 
+    /// The key with the same group and Data ID in another namespace.
+    #[must_use]
+    pub fn in_namespace(&self, namespace: &NamespaceId) -> ConfigKey {
+        ConfigKey::new(namespace, self.group(), self.data_id())
+    }
+
     /// Inverse of [`ConfigKey::as_bytes`]; `None` for bytes that are not a key.
     pub fn from_bytes(bytes: &[u8]) -> Option<ConfigKey> {
         let text = std::str::from_utf8(bytes).ok()?;

@@ -402,7 +402,10 @@ impl State {
             .and_then(|author| Some((author, audit::describe_command(&command, self.level)?)));
         let record = match audited {
             Some((author, (action, target))) => {
-                let target = audit_target::audit_target(pending, &command)?.unwrap_or(target);
+                let target = match &command {
+                    Command::NamespaceLink { id, link } => self.link_audit_target(pending, id, link.as_ref()),
+                    _ => audit_target::audit_target(pending, &command)?.unwrap_or(target),
+                };
                 let mut record = audit::command_audit_record(action, target, author.clone());
                 if approval == ApprovalRequirement::Emergency {
                     record.reason = emergency_reason(author);
@@ -479,6 +482,10 @@ impl State {
             }
             Command::NamespaceDelete(id) => {
                 Ok(self.apply_namespace_change(pending, &id, index, |all| all.delete(&id)))
+            }
+            Command::NamespaceLink { id, link } => {
+                let change = |all: &mut Namespaces| self.rules.apply_link(all, &id, link);
+                Ok(self.apply_namespace_change(pending, &id, index, change))
             }
             Command::TrimHistory {
                 before_ms,

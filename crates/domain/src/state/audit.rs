@@ -264,6 +264,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
         Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),
         Command::NamespaceUpdate(wanted) => (Action::NamespaceUpdate, wanted.id.to_string()),
         Command::NamespaceDelete(id) => (Action::NamespaceDelete, id.to_string()),
+        Command::NamespaceLink { id, .. } => (Action::NamespaceLink, id.to_string()),
         Command::Naming(NamingCommand::ServiceCreate { service, .. }) => {
             (Action::ServiceCreate, Resource::service(service).to_string())
         }

@@ -245,7 +245,10 @@ pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError
         }
         row_codec::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
-            BackupRow::Namespace(id, row_codec::read_namespace(value)?)
+            match row_codec::read_namespace(value)? {
+                row if row.is_deleted => BackupRow::Other,
+                row => BackupRow::Namespace(id, row),
+            }
         }
         row_codec::SECRETS => {
             let (id, secret) = row_codec::read_secret(&key, value)?;

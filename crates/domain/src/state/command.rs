@@ -18,6 +18,7 @@ pub(super) mod sync_base;
 
 pub(super) use access::{account_from_wire, account_to_wire};
 pub(super) use batch::{from_wire as batch_from_wire, to_wire as batch_to_wire};
+pub(super) use codec::{link_from_wire, link_to_wire};
 pub(super) use config::{
     md5_from_wire, rule_from_wire, rule_to_wire, source_from_wire, type_from_wire, type_to_wire,
     version_selector_from_wire, version_selector_to_wire,
@@ -41,7 +42,7 @@ use crate::config::batch::BatchStep;
 use crate::config::provenance::ChangeSource;
 use crate::config::{Authorship, ConfigId, Publish, Removal};
 use crate::model::{ConfigKey, NamespaceId};
-use crate::namespace::NamespaceFields;
+use crate::namespace::{Link, NamespaceFields};
 use crate::secret::SecretId;
 
 // The limits below are part of the Raft log format, see the note in `state.rs`.
@@ -102,6 +103,13 @@ pub enum Command {
     NamespaceUpdate(NamespaceFields),
     /// Deletes a namespace. Configs and services in it remain.
     NamespaceDelete(NamespaceId),
+    /// Sets or ends the link of a namespace to its parent.
+    NamespaceLink {
+        /// ID of the child.
+        id: NamespaceId,
+        /// The new link; `None` ends the current one.
+        link: Option<Link>,
+    },
     /// Removes history rows by age.
     TrimHistory {
         /// Removes the rows of full days (UTC) that ended before this time.

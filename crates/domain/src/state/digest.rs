@@ -94,14 +94,25 @@ impl Digest {
     }
 
     pub(super) fn of_namespace(id: &NamespaceId, namespace: &Namespace) -> Digest {
-        FieldEncoder::for_table(row_codec::NAMESPACES)
+        let mut fields = FieldEncoder::for_table(row_codec::NAMESPACES)
             .append_str(id.as_str())
             .append_str(&namespace.name)
             .append_str(&namespace.description)
             .append_u64(namespace.created_index)
             .append_u64(namespace.created_ms as u64)
-            .append_u64(namespace.modified_ms as u64)
-            .hash()
+            .append_u64(namespace.modified_ms as u64);
+        // A namespace that has never had a parent keeps the digest that older versions compute.
+        if let Some(link) = &namespace.link {
+            fields = fields
+                .append_str(link.parent.as_str())
+                .append_u64(link.services.into());
+        }
+        for ancestor in &namespace.former_ancestors {
+            fields = fields
+                .append_u64(namespace.is_deleted.into())
+                .append_str(ancestor.as_str());
+        }
+        fields.hash()
     }
 
     pub(super) fn of_membership(membership: Option<&(Index, Configuration)>) -> Digest {

@@ -8,6 +8,7 @@ use crate::ai::prompts_and_skills::{Key, Resource};
 use crate::config::ConfigVersionMd5s;
 use crate::lock;
 use crate::model::{ConfigKey, NamespaceId};
+use crate::namespace::Links;
 use crate::naming::ReplicatedNamingValue;
 
 /// A change of the replicated state. Events are delivered in log order, after the change has become visible to readers.
@@ -28,6 +29,15 @@ pub enum Event {
     NamespaceChanged {
         /// ID of the changed namespace.
         id: NamespaceId,
+        /// Log index of the change.
+        index: Index,
+    },
+    /// The link of a namespace to its parent was set, changed or ended.
+    LinkChanged {
+        /// The namespace, followed by its descendants. Their applications may now get other configs and services.
+        namespaces: Vec<NamespaceId>,
+        /// All links after the change.
+        links: Arc<Links>,
         /// Log index of the change.
         index: Index,
     },

@@ -76,6 +76,7 @@ features! {
     ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";
     TokenRoles = 9, "An API token can have a role that no user has";
     UniqueMcpNames = 9, "A namespace cannot get a second MCP server with the same name";
+    ParentNamespaces = 9, "A namespace can inherit the configs and services of a parent";
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
     PushConflicts = 9, "A config records whether a push has published it, so that a push reverts no other change";

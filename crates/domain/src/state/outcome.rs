@@ -236,11 +236,17 @@ const GRAY_ERRORS: [GrayError; 4] = [
     GrayError::RuleVersion,
     GrayError::RuleKind,
 ];
-const NAMESPACE_REJECTIONS: [namespace::NamespaceError; 4] = [
+const NAMESPACE_REJECTIONS: [namespace::NamespaceError; 10] = [
     namespace::NamespaceError::Exists,
     namespace::NamespaceError::Missing,
     namespace::NamespaceError::BuiltIn,
     namespace::NamespaceError::TooMany,
+    namespace::NamespaceError::ParentMissing,
+    namespace::NamespaceError::Cycle,
+    namespace::NamespaceError::ChainTooLong,
+    namespace::NamespaceError::TooManyDescendants,
+    namespace::NamespaceError::HasChildren,
+    namespace::NamespaceError::StricterRules,
 ];
 const NAMING_REJECTIONS: [naming::ServiceRejection; 5] = [
     naming::ServiceRejection::Exists,
@@ -288,7 +294,7 @@ const SECRET_ERRORS: [SecretError; 5] = [
     SecretError::TooManyVersions,
     SecretError::Superseded,
 ];
-const PROPOSAL_REJECTIONS: [ProposalError; 14] = [
+const PROPOSAL_REJECTIONS: [ProposalError; 15] = [
     ProposalError::Missing,
     ProposalError::Ended,
     ProposalError::Superseded,
@@ -303,6 +309,7 @@ const PROPOSAL_REJECTIONS: [ProposalError; 14] = [
     ProposalError::TooManyOpen,
     ProposalError::RotationOutdated,
     ProposalError::NoApproverRole,
+    ProposalError::StricterChild,
 ];
 const INVALID_COMMANDS: [InvalidCommand; 3] = [
     InvalidCommand::Malformed,

@@ -3,6 +3,8 @@
 mod approvers;
 mod audit;
 mod follow;
+mod inheritance;
+mod links;
 mod lock;
 mod mcp_names;
 mod naming;
@@ -17,6 +19,7 @@ mod secret;
 mod trim;
 
 pub use audit::AuditRows;
+pub use inheritance::{ConfigReceivers, Receiver};
 pub use naming::OverrideInfo;
 pub use trim::HistoryTrimEstimate;
 
@@ -42,8 +45,8 @@ use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::{
-    Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, HistoryId, Query,
-    SelectedVersion, Store, VersionSelector,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, HistoryId, Query, Store,
+    VersionSelector,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -88,6 +91,10 @@ pub(super) struct InMemoryState {
     deletions: Arc<Deletions>,
     mcp_names: RwLock<McpNames>,
     namespaces: ArcSwap<Namespaces>,
+    /// Set before the first link becomes visible, and never cleared. Until then, nothing is looked up in ancestors.
+    has_used_links: AtomicBool,
+    /// Held for writing while changes become visible, once links are used; see `inheritance`.
+    publishing: RwLock<()>,
     access: ArcSwap<Directory>,
     /// The current registry sync task, if any.
     sync_task: ArcSwapOption<SyncTask>,
@@ -163,12 +170,6 @@ impl Reader {
     /// Returns the stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
         self.view.load().store.get(key)
-    }
-
-    /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
-    /// stable version.
-    pub fn select_config_version(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        self.view.load().store.select_for_client(key, client)
     }
 
     /// Whether this cluster has deleted a config that has no stable version, or has withdrawn one of its gray versions
@@ -487,6 +488,13 @@ impl Reader {
         level: u32,
     ) {
         let view = self.view.load();
+        if namespaces
+            .as_ref()
+            .is_some_and(|all| all.links().were_ever_used())
+        {
+            view.has_used_links.store(true, Ordering::SeqCst);
+        }
+        let publishing = view.has_used_links().then(|| view.publishing.write());
         for (key, entry) in configs {
             view.store.set_stable_version(&key, entry);
         }
@@ -496,6 +504,7 @@ impl Reader {
         if let Some(namespaces) = namespaces {
             view.namespaces.store(Arc::new(namespaces));
         }
+        drop(publishing);
         if let Some(access) = access {
             view.access.store(Arc::new(access));
         }
@@ -611,6 +620,8 @@ impl InMemoryState {
             store,
             deletions,
             mcp_names: RwLock::new(mcp_names),
+            has_used_links: AtomicBool::new(namespaces.links().were_ever_used()),
+            publishing: RwLock::default(),
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),
             sync_task: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),

@@ -60,8 +60,8 @@ use raft::{Boot, Configuration, Incarnation, Index, NodeId};
 use storage::{StateLayout, StorageError, Table, TablesBatch};
 
 use super::command::{
-    CommandError, md5_from_wire, rule_from_wire, rule_to_wire, source_from_wire, type_from_wire,
-    type_to_wire, version_selector_from_wire, version_selector_to_wire,
+    CommandError, link_from_wire, link_to_wire, md5_from_wire, rule_from_wire, rule_to_wire,
+    source_from_wire, type_from_wire, type_to_wire, version_selector_from_wire, version_selector_to_wire,
 };
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
@@ -244,13 +244,20 @@ pub(super) fn encode_namespace(namespace: &Namespace) -> Bytes {
         created_index: namespace.created_index,
         created_ms: namespace.created_ms,
         modified_ms: namespace.modified_ms,
+        link: namespace.link.as_ref().map(link_to_wire),
+        former_ancestors: Vec::from_iter(namespace.former_ancestors.iter().map(|id| id.as_str().to_owned())),
+        deleted: namespace.is_deleted,
     };
     row.encode_to_vec().into()
 }
 
 pub(super) fn read_namespace(row: Bytes) -> Result<Namespace, RowError> {
     let row = wire::NamespaceRow::decode(row).map_err(row_error("namespaces"))?;
+    let link = row.link.as_ref().map(link_from_wire).transpose();
     Ok(Namespace {
+        link: link.map_err(row_error("namespaces"))?,
+        former_ancestors: Vec::from_iter(row.former_ancestors.iter().map(|id| NamespaceId::new(id))),
+        is_deleted: row.deleted,
         name: row.name,
         description: row.description,
         created_index: row.created_index,

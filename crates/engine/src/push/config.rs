@@ -130,6 +130,7 @@ impl ConfigPush {
                 }
                 Event::ConfigChanged { .. }
                 | Event::NamespaceChanged { .. }
+                | Event::LinkChanged { .. }
                 | Event::NamingChanged { .. }
                 | Event::NamingSwitched { .. }
                 | Event::AccessChanged { .. }

@@ -24,6 +24,7 @@ use crate::openapi::{
 use crate::pagination::PageJson;
 use domain::api::clients::{CreatedLimitJson, NumberedLimit};
 use domain::api::configs::{EnvironmentRowJson, EnvironmentsJson, FoundConfigJson};
+use domain::api::links::{ConfigInheritance, InheritedConfigs, LinkChange};
 use domain::api::services::{DependenciesJson, FoundInstanceJson, ServiceOutageJson, UpdatedInstancesJson};
 use domain::api::sync::FinishSyncResultJson;
 use domain::api::webhooks::CreatedWebhookJson;
@@ -49,6 +50,24 @@ use rnacos_service::webhooks::{
 };
 
 type Page<T> = PageJson<Vec<T>>;
+
+#[rustfmt::skip]
+const LINK_PARAMETERS: &[Parameter] = parameters! {
+    Required "namespaceId": String, "The child.";
+    Required "parent": String, "The parent, which may be `public`.";
+    Optional "services": bool, "Whether services are inherited too. The default is `false`.";
+};
+
+#[rustfmt::skip]
+const LINK_OPTIONS: &[Parameter] = parameters! {
+    Optional "dryRun": bool, "Only checks and describes the change.";
+    Optional "emergencyReason": String, "Required if the child or one of its descendants has approval rules.";
+    Hidden "propose": bool, "Rejected.";
+    Hidden "atMs": i64, "Rejected.";
+    Hidden "reason": String, "The message in the history of copied configs.";
+    Hidden "partOf": u64, "The release to which copied configs belong.";
+    Hidden "force": bool, "Copies configs even if their listeners may not read the secrets.";
+};
 
 #[rustfmt::skip]
 const SERVICE_KEY_PARAMETERS: &[Parameter] = parameters! {
@@ -242,6 +261,33 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "forbid": JsonEncoded<BTreeSet<String>>,
             "A JSON array of config keys that are no longer environment-specific.";
     } => v3_json::<bool>();
+
+    /// Sets the parent of a namespace. Returns what its applications gain or lose.
+    Put "/v3/console/rnacos/namespaces/parent" setNamespaceParent [LINK_PARAMETERS, LINK_OPTIONS] => v3_json::<LinkChange>();
+
+    /// Ends the link of a namespace to its parent. Returns what its applications lose.
+    Delete "/v3/console/rnacos/namespaces/parent" removeNamespaceParent [LINK_OPTIONS] {
+        Required "namespaceId": String, "The child.";
+        Optional "copy": bool, "Copies the inherited configs into the child first.";
+    } => v3_json::<LinkChange>();
+
+    /// Creates a namespace with a parent.
+    Post "/v3/console/rnacos/namespaces/children" createChildNamespace [LINK_PARAMETERS, LINK_OPTIONS] {
+        Optional "namespaceName": String, "The display name. The default is the ID.";
+        Optional "namespaceDesc": String, "The description.";
+        Optional "username": String,
+            "A user who may read the parent, and gets read and write permission in the child.";
+    } => v3_json::<LinkChange>();
+
+    /// Lists the configs that a namespace inherits and does not override.
+    Get "/v3/console/rnacos/configs/inherited" listInheritedConfigs [PAGINATION_PARAMETERS] {
+        Optional "namespaceId": String, "The child.";
+        Optional "groupName": String, "Filters by group, with `*` as a wildcard.";
+        Optional "dataId": String, "Filters by Data ID, with `*` as a wildcard.";
+    } => v3_json::<InheritedConfigs>();
+
+    /// Returns what a namespace inherits under the name of a config, and the descendants that receive that config.
+    Get "/v3/console/rnacos/configs/inheritance" getConfigInheritance [CONFIG_KEY_PARAMETERS] => v3_json::<ConfigInheritance>();
 
     /// Counts the stored items of each kind in a namespace.
     Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE_PARAMETERS] => v3_json::<BTreeMap<StoredKind, usize>>();

@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply};
 use crate::routes::{Call, Route, route_table};
+use domain::api::links::LinkJson;
 use domain::model::validate;
 use domain::namespace::Summary;
 use engine::error::{Error, Result};
@@ -30,6 +31,9 @@ pub(super) struct NamespaceJson {
     quota: u32,
     config_count: usize,
     r#type: u8,
+    /// The link to the parent; omitted if there is none. Nacos does not have this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link: Option<LinkJson>,
 }
 
 impl From<Summary> for NamespaceJson {
@@ -48,6 +52,7 @@ impl From<Summary> for NamespaceJson {
             quota: summary.quota,
             config_count: summary.config_count,
             r#type: summary.kind,
+            link: summary.link.as_ref().map(LinkJson::from),
         }
     }
 }

@@ -227,7 +227,10 @@ impl ReplicatedLog {
                 .access_directory()
                 .has_role(&author.user, EMERGENCY_ROLE);
         let rules = self.state.approval_rules();
-        if rules.command_requires_approval(command, |key| self.state.all_versions(key)) && !is_emergency {
+        let read_links = || self.state.namespace_links();
+        if rules.command_requires_approval(command, |key| self.state.all_versions(key), read_links)
+            && !is_emergency
+        {
             if caller.declares_emergency() {
                 return Err(Error::NeedsEmergencyRole);
             }

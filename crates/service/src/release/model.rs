@@ -156,6 +156,14 @@ impl Release {
         }
     }
 
+    /// Starts a release of contents that applications already use, so that syntax errors do not reject them.
+    pub(crate) fn of_configs_in_use() -> Release {
+        Release {
+            is_copy: true,
+            ..Release::default()
+        }
+    }
+
     /// Starts a release of the configs that make up an MCP server or an agent.
     pub(crate) fn for_mcp_server_or_agent(namespace: &NamespaceId, name: &str) -> Release {
         Release {

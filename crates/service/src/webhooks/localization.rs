@@ -187,6 +187,14 @@ impl Language {
         })
     }
 
+    fn render_parent(self, parent: &str, services: bool) -> String {
+        if services {
+            self.render(["{0} with services", "{0}，含服务"], &[parent])
+        } else {
+            parent.to_owned()
+        }
+    }
+
     fn render_detail(self, note: &AuditNote) -> Option<String> {
         Some(match note {
             AuditNote::TakenOffline {
@@ -199,6 +207,14 @@ impl Language {
             AuditNote::BroughtOnline => self.render(["put back", "已恢复上线"], &[]),
             AuditNote::Weight { weight } => self.render(["weight {0}", "权重 {0}"], &[&weight.to_string()]),
             AuditNote::Metadata => self.render(["metadata", "元数据"], &[]),
+            AuditNote::PreviousParent { parent, services } => self.render(
+                ["before: {0}", "原为 {0}"],
+                &[&self.render_parent(parent, *services)],
+            ),
+            AuditNote::Parent { parent, services } => self.render(
+                ["now: {0}", "现为 {0}"],
+                &[&self.render_parent(parent, *services)],
+            ),
             AuditNote::FirstAdministrator => self.render(["the first administrator", "首个管理员"], &[]),
             AuditNote::LoginsKept => self.render(["logins stay valid", "已有登录仍然有效"], &[]),
             AuditNote::Role { name: text }
@@ -225,6 +241,8 @@ fn action_template(action: Action, subject: &AuditSubject) -> LocalizedTemplate 
         A::NamespaceCreate => ["created the namespace {0}", "创建了命名空间 {0}"],
         A::NamespaceUpdate => ["changed the namespace {0}", "修改了命名空间 {0}"],
         A::NamespaceDelete => ["deleted the namespace {0}", "删除了命名空间 {0}"],
+        A::NamespaceLink if subject.notes.iter().any(|note| matches!(note, AuditNote::Parent { .. })) => ["set the parent of the namespace {0}", "设置了命名空间的父级：{0}"],
+        A::NamespaceLink => ["removed the parent of the namespace {0}", "移除了命名空间的父级：{0}"],
         A::ServiceCreate => ["created the service {0}", "创建了服务 {0}"],
         A::ServiceUpdate => ["changed the service {0}", "修改了服务 {0}"],
         A::ServiceDelete => ["deleted the service {0}", "删除了服务 {0}"],

@@ -95,6 +95,7 @@ fn parse_target(
         A::NamespaceCreate | A::NamespaceUpdate | A::NamespaceDelete | A::ApprovalsSet => {
             Some(namespace_subject(target))
         }
+        A::NamespaceLink => parse_parent_change(target),
         A::SwitchSet => parse_switch(kind, target),
         A::WebhookSet | A::WebhookRemove => Some(named(T::Webhook, target)),
         A::LimitAdd | A::LimitRemove => Some(parse_limit(target)),
@@ -222,6 +223,22 @@ fn parse_proposal(target: &str) -> Option<AuditSubject> {
         None => AuditSubject::default(),
     };
     Some(subject.with_notes([AuditNote::Proposal { id }]).with_notes(more))
+}
+
+/// `NAMESPACE (OLD -> NEW)`
+fn parse_parent_change(target: &str) -> Option<AuditSubject> {
+    let (namespace, change) = cut_parentheses(target)?;
+    let (old, new) = change.split_once(" -> ")?;
+    let old = parse_parent(old).map(|(parent, services)| AuditNote::PreviousParent { parent, services });
+    let new = parse_parent(new).map(|(parent, services)| AuditNote::Parent { parent, services });
+    Some(namespace_subject(namespace).with_notes(old).with_notes(new))
+}
+
+/// `parent NAMESPACE[ with services]`, or `no parent`.
+fn parse_parent(text: &str) -> Option<(String, bool)> {
+    let link = text.strip_prefix("parent ")?;
+    let parent = link.strip_suffix(" with services");
+    Some((parent.unwrap_or(link).to_owned(), parent.is_some()))
 }
 
 /// `NAME=VALUE`. The settings of namespaces and groups are stored as switches.

@@ -1,6 +1,7 @@
 //! Applies proposals, and rejects changes that require one.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::Index;
@@ -14,6 +15,7 @@ use crate::config::batch::{
 use crate::config::provenance::ChangeSource;
 use crate::config::{GrayVersions, Publish, Rotation, VersionSelector};
 use crate::model::{ConfigKey, Md5, NamespaceId};
+use crate::namespace::Links;
 use crate::proposal::exemptions::{changes_application_data, is_ordinary_config_in_agent_group};
 use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
@@ -45,11 +47,12 @@ struct RevisedChanges {
 
 impl Rules {
     /// Whether a command would change an object that is protected by an approval rule. `read_versions` returns the
-    /// stored versions of a config.
+    /// stored versions of a config, and `read_links` the links between namespaces.
     pub fn command_requires_approval(
         &self,
         command: &Command,
         read_versions: impl Fn(&ConfigKey) -> StoredConfigVersions,
+        read_links: impl FnOnce() -> Arc<Links>,
     ) -> bool {
         let is_covered = |key: &ConfigKey, publish: Option<&Publish>| {
             let is_application_data = || changes_application_data(key, publish, || read_versions(key));
@@ -64,6 +67,9 @@ impl Rules {
             Command::ConfigBatch(steps) => steps.iter().any(|step| is_covered(step.key(), step.as_publish())),
             Command::Resource(resource_write) => !self.covering_resource(&resource_write.key).is_empty(),
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
+            Command::NamespaceLink { id, link } => {
+                self.link_requires_approval(&read_links(), id, link.as_ref())
+            }
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(proposed_rules) => !self.is_at_least_as_strict(
                     &NamespaceId::new(&proposed_rules.namespace_id),
@@ -86,7 +92,11 @@ impl State {
         author: Option<&Author>,
     ) -> ApprovalRequirement {
         let read_versions = |key: &ConfigKey| self.current_config_versions(pending, key);
-        if !self.rules.command_requires_approval(command, read_versions) {
+        let read_links = || self.current_links(pending);
+        if !self
+            .rules
+            .command_requires_approval(command, read_versions, read_links)
+        {
             return ApprovalRequirement::NotRequired;
         }
         let Some(author) = author else {
@@ -651,6 +661,15 @@ impl State {
             .iter()
             .map(|rule| rule.to_stored_form(Feature::AiProposals.is_enabled_at_level(self.level)));
         let stored: Vec<_> = stored.collect();
+        let links = self.current_links(pending);
+        if self
+            .rules
+            .find_stricter_child(&links, &namespace, &stored)
+            .is_some()
+        {
+            return Ok(Outcome::ProposalRefused(ProposalError::StricterChild));
+        }
+
         let row = (!stored.is_empty()).then(|| rows::encode_rules(&stored));
         pending.write(rows::APPROVAL_RULES, namespace.as_str().as_bytes().to_vec(), row)?;
         self.rules.set(namespace, stored);

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::config::ConfigId;
 use crate::model::ConfigKey;
-use crate::namespace::NamespaceFields;
+use crate::namespace::{Link, NamespaceFields};
 
 impl Command {
     pub(super) fn to_wire(&self) -> wire::envelope::Command {
@@ -60,6 +60,10 @@ impl Command {
             }),
             Command::NamespaceDelete(id) => Wire::NamespaceDelete(wire::NamespaceDelete {
                 id: id.as_str().into(),
+            }),
+            Command::NamespaceLink { id, link } => Wire::NamespaceLink(wire::NamespaceLink {
+                id: id.as_str().into(),
+                link: link.as_ref().map(link_to_wire),
             }),
             Command::TrimHistory {
                 before_ms,
@@ -130,6 +134,10 @@ impl Command {
                 now_ms: wanted.now_ms,
             }),
             Wire::NamespaceDelete(delete) => Command::NamespaceDelete(namespace_from_wire(&delete.id)?),
+            Wire::NamespaceLink(change) => Command::NamespaceLink {
+                id: namespace_from_wire(&change.id)?,
+                link: change.link.as_ref().map(link_from_wire).transpose()?,
+            },
             Wire::TrimHistory(trim) => Command::TrimHistory {
                 before_ms: trim.before_ms,
                 rows_max: trim.rows_max,
@@ -148,4 +156,18 @@ impl Command {
             naming => Command::Naming(NamingCommand::from_wire(naming)?),
         })
     }
+}
+
+pub(in crate::state) fn link_to_wire(link: &Link) -> wire::ParentLink {
+    wire::ParentLink {
+        parent: link.parent.as_str().into(),
+        services: link.services,
+    }
+}
+
+pub(in crate::state) fn link_from_wire(link: &wire::ParentLink) -> Result<Link, CommandError> {
+    Ok(Link {
+        parent: namespace_from_wire(&link.parent)?,
+        services: link.services,
+    })
 }

@@ -113,6 +113,10 @@ impl Command {
             }
             Command::Proposal(proposal) if proposal.edit.has_approver_role() => Some(Feature::ApproverRoles),
             Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
+            Command::NamespaceLink { .. } => Some(Feature::ParentNamespaces),
+            Command::SyncWrite(write) if matches!(write.1, Command::NamespaceLink { .. }) => {
+                Some(Feature::ParentNamespaces)
+            }
             Command::Resource(put) if put.records_rollback() => Some(Feature::AiRollbacks),
             Command::Proposal(proposal)
                 if proposal

@@ -15,7 +15,7 @@ impl Command {
     }
 
     /// Returns the namespaces whose configs or persistent instances this command changes, and any namespace that it
-    /// deletes. Excludes changes to settings, which are local to each cluster, and removals of gray versions, which are
+    /// deletes or links. Excludes changes to settings, which are local to each cluster, and removals of gray versions, which are
     /// never copied.
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
@@ -30,7 +30,7 @@ impl Command {
                 steps.map(|step| step.key().namespace_id()).collect()
             }
             Command::SyncWrite(write) => write.1.changed_namespaces(),
-            Command::NamespaceDelete(id) => vec![id.clone()],
+            Command::NamespaceDelete(id) | Command::NamespaceLink { id, .. } => vec![id.clone()],
             Command::Secret(edit) => match &**edit {
                 (id, SecretEdit::Put(_) | SecretEdit::Copy(_) | SecretEdit::Release(..)) => {
                     vec![id.namespace.clone()]
@@ -94,6 +94,7 @@ impl Command {
                 | Command::ConfigRemoveBatch { .. }
                 | Command::ConfigBatch(_)
                 | Command::NamespaceDelete(_)
+                | Command::NamespaceLink { .. }
                 | Command::Resource(_)
                 | Command::Proposal(_)
         )
@@ -144,6 +145,7 @@ impl Command {
             Command::Access(edit) => access::deleted_object_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::ConfigAdopt { .. }
+            | Command::NamespaceLink { .. }
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
             | Command::Naming(

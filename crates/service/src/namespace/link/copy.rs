@@ -1,0 +1,104 @@
+//! Ends a link after copying the inherited configs into the child, so that its applications lose none.
+
+use std::sync::Arc;
+
+use crate::base::blocking::run_blocking;
+use crate::base::caller::Caller;
+use crate::config::{PublishRequest, RawConfigName};
+use crate::release::{Release, config_display_name};
+use crate::service_layer::Services;
+use domain::api::links::{LinkChange, SourceChanges};
+use domain::config::Query;
+use domain::config::batch::BatchStepPrecondition;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+
+impl Services {
+    /// Copies the configs that a namespace inherits into it, and then ends its link. If the copy fails, the link stays.
+    ///
+    /// # Errors
+    /// Same as [`Services::change_link`]; or a config has a gray release, or refers to a secret that the child does not
+    /// have.
+    pub async fn end_link_with_copy(
+        self: &Arc<Self>,
+        caller: &Caller,
+        id: &NamespaceId,
+    ) -> Result<LinkChange> {
+        let mut change = self.plan_link(caller, id, None, None).await?;
+        self.check_no_inherited_gray_release(id)?;
+
+        let services = Arc::clone(self);
+        let author = caller.clone();
+        let child = id.clone();
+        let copy = run_blocking(move || services.plan_copy(&author, &child)).await??;
+        let parts = copy.release.into_parts();
+        let released = self.configs.releases.execute_parts(caller, parts).await?;
+        change.configs = SourceChanges::default();
+        change.copied = copy.count;
+        change.warnings.extend(copy.warnings);
+        change.warnings.extend(released.warnings);
+
+        if !change.is_dry_run {
+            self.namespaces.set_link(id, None, caller).await?;
+        }
+        Ok(change)
+    }
+
+    /// A copy of the stable version would silently end such a release for the clients of the child.
+    fn check_no_inherited_gray_release(&self, id: &NamespaceId) -> Result<()> {
+        let state = &self.namespaces.state;
+        for key in state.keys_with_gray_versions() {
+            let receivers = state.config_receivers(&key).receivers;
+            let mut inheriting = receivers.iter().filter(|receiver| receiver.is_inherited);
+            if inheriting.any(|receiver| receiver.key.namespace() == id.as_str()) {
+                return Err(Error::Conflict(format!(
+                    "{} has a gray release in namespace {}, which cannot be copied: finish or stop it first",
+                    config_display_name(&key),
+                    key.public_namespace()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the release that copies the inherited configs. Blocks the thread.
+    fn plan_copy(&self, caller: &Caller, id: &NamespaceId) -> Result<PlannedCopy> {
+        let state = &self.namespaces.state;
+        let inherited = state.inherited_configs(&state.namespace_links(), &Query::all(id.clone()));
+        let mut copy = PlannedCopy {
+            release: Release::of_configs_in_use(),
+            count: inherited.len(),
+            warnings: Vec::new(),
+        };
+        for (key, entry) in &inherited {
+            let uses_secrets = !entry.attributes.secret_versions.is_empty();
+            let content = String::from_utf8_lossy(&entry.content);
+            let message = format!("copied from namespace {}", entry.key.public_namespace());
+            let request = PublishRequest {
+                message: Some(&message),
+                requires_secrets: uses_secrets,
+                ..PublishRequest::with_attributes(RawConfigName::from_key(key), content, &entry.attributes)
+            };
+
+            let mut publish = self.configs.prepare_publish(request, caller)?;
+            if uses_secrets {
+                copy.warnings.push(format!(
+                    "{}: the copy uses the secrets of {id}, so applications get their values, and need read permission \
+                     for them",
+                    config_display_name(key)
+                ));
+            } else {
+                publish = publish.with_secrets(Vec::new());
+            }
+            copy.release.publish(publish, BatchStepPrecondition::Absent);
+        }
+        Ok(copy)
+    }
+}
+
+struct PlannedCopy {
+    release: Release,
+    /// Number of configs in the release.
+    count: usize,
+    warnings: Vec<String>,
+}
