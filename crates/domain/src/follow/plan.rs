@@ -29,6 +29,8 @@ pub struct RemoteInstance {
     pub registered: Registered,
     /// Who registered the instance.
     pub origin: InstanceOrigin,
+    /// Whether this is a mirrored instance that is missing its long timeouts, for example after an operator's edit.
+    pub needs_timeouts: bool,
 }
 
 /// A service as listed by the remote registry.

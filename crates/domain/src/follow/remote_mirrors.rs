@@ -23,6 +23,8 @@ use crate::naming::{Instance, preserved};
 const STALE_LISTING_MS: u64 = 5_000;
 /// Retry interval for a failed deregistration, in milliseconds.
 const DEREGISTER_RETRY_MS: u64 = 2_000;
+/// Retry interval for the registration of a mirrored instance that is missing its timeouts, in milliseconds.
+const TIMEOUTS_RETRY_MS: u64 = 10_000;
 /// Nacos drops an operator's instance override 60 to 65 s after any deregistration at its address, even if
 /// another client has registered that address. This is the window in which that can happen, in milliseconds.
 const OVERRIDE_EXPIRY_WINDOW_MS: std::ops::Range<u64> = 58_000..70_000;
@@ -42,6 +44,8 @@ pub(super) struct InstancesByRegistrant<'a> {
     /// The addresses of the instances that applications registered.
     pub(super) addresses: HashSet<Address<'a>>,
     mirrors: BTreeMap<&'a Endpoint, &'a Registered>,
+    /// Those of `mirrors` that are missing their long timeouts.
+    without_timeouts: HashSet<&'a Endpoint>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -58,6 +62,8 @@ struct MirroredInstance {
     deregistered_ms: Option<u64>,
     /// Whether the application was also registered remotely when its mirrored instance was deregistered.
     was_dual_registered: bool,
+    /// When the instance was last registered again because it was missing its timeouts, in milliseconds.
+    timeouts_restored_ms: Option<u64>,
 }
 
 /// The instances of one service that are mirrored to the remote registry, including recently deregistered
@@ -128,6 +134,9 @@ impl RemoteInstanceMirrors {
                     .is_some_and(|local| local.healthy);
             if is_mirror {
                 by_registrant.mirrors.insert(endpoint, registered);
+                by_registrant
+                    .without_timeouts
+                    .extend(listed.needs_timeouts.then_some(endpoint));
             } else if !is_stale_registration {
                 by_registrant.applications.insert(endpoint, registered);
                 by_registrant.addresses.insert(address(endpoint));
@@ -154,6 +163,9 @@ impl RemoteInstanceMirrors {
                 let listed = by_registrant.mirrors.get(endpoint).copied();
                 let mirror = self.0.entry(endpoint.clone()).or_default();
                 mirror.sync_with_remote(snapshot, endpoint, registered, listed, plan);
+                if by_registrant.without_timeouts.contains(endpoint) {
+                    mirror.restore_timeouts(snapshot.now_ms, endpoint, plan);
+                }
             }
         }
     }
@@ -312,6 +324,17 @@ impl MirroredInstance {
             plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }
         self.listed = remote.or(self.listed.take());
+    }
+
+    /// Registers the mirrored instance again, because every registration includes the timeouts.
+    fn restore_timeouts(&mut self, now_ms: u64, endpoint: &Endpoint, plan: &mut SyncPlan) {
+        let is_due = self
+            .timeouts_restored_ms
+            .is_none_or(|ms| now_ms >= ms + TIMEOUTS_RETRY_MS);
+        if let Some(registered) = self.last_registered.as_ref().filter(|_| is_due) {
+            self.timeouts_restored_ms = Some(now_ms);
+            plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, registered);
+        }
     }
 
     /// Whether the mirror must be written as an operator override in addition to being registered, because an existing

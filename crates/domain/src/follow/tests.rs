@@ -98,6 +98,7 @@ fn remote_service(origin: InstanceOrigin, registered: Registered) -> RemoteServi
             endpoint,
             registered,
             origin,
+            needs_timeouts: false,
         }],
         ..RemoteService::default()
     }

@@ -3,5 +3,7 @@
 pub(super) mod heartbeats;
 pub(super) mod instance_counts;
 pub(super) mod instances;
-pub(super) mod plan_execution;
+mod orphans;
+mod plan_execution;
 pub(super) mod services;
+mod timeouts;

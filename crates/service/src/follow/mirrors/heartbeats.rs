@@ -5,7 +5,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep_until;
 
+use super::orphans::Orphans;
 use super::services::to_full_instance;
+use super::timeouts::add_timeouts;
 use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::loops::progress::SyncLoopKind;
 use crate::follow::loops::worker::SyncWorker;
@@ -13,10 +15,11 @@ use crate::follow::pool::RemoteClientPool;
 use client::{Client, Product};
 use domain::follow::{Registered, without_heartbeat_settings};
 use domain::model::{Endpoint, ServiceKey};
+use domain::naming::InstanceView;
 use engine::clock;
 
-/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a mirrored instance is marked
-/// unhealthy.
+/// Heartbeat interval, the same as in the SDKs. A mirrored instance without long timeouts is marked unhealthy after 15 s
+/// without a heartbeat.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of heartbeats that one connection sends per heartbeat interval. Sending that many over a network takes one or
 /// two seconds.
@@ -29,9 +32,14 @@ impl SyncWorker {
     /// may be about to expire.
     pub(in crate::follow) async fn run_heartbeats(&self) {
         let mut pool = RemoteClientPool::default();
+        let mut orphans = Orphans::default();
         loop {
             let mut next_round = clock::now() + HEARTBEAT_INTERVAL;
-            if let Err(error) = self.send_all_heartbeats(&mut pool).await {
+            let round = async {
+                self.send_all_heartbeats(&mut pool).await?;
+                self.deregister_orphans(&mut pool, &mut orphans).await
+            };
+            if let Err(error) = round.await {
                 self.record_failure(SyncLoopKind::Heartbeats, &error);
                 pool.handle_error(&error);
                 next_round = next_round.min(clock::now() + error.backoff());
@@ -101,10 +109,7 @@ impl SyncWorker {
             let Some(mirror) = mirror else { return Ok(()) };
             mirror.cloned()
         };
-        let discovery = &self.dependencies.registry.discovery;
-        let local = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // Let the mirror expire if the local instance is gone. This also works while the sync is paused.
-        let Some(local) = local.filter(|local| !local.is_copy) else {
+        let Some(local) = self.local_provider(service, endpoint) else {
             return Ok(());
         };
         let registered = Registered {
@@ -117,6 +122,7 @@ impl SyncWorker {
         let id = service.namespace_id();
         let mut mirror = to_full_instance(service, endpoint, &registered);
         self.add_sync_marker(&mut mirror);
+        add_timeouts(&mut mirror, product);
         // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.
         if !(registered.healthy
             && client
@@ -126,5 +132,12 @@ impl SyncWorker {
             client.register_copy(id.as_public_str(), &mirror, product).await?;
         }
         Ok(())
+    }
+
+    /// The instance that an application has registered in this cluster.
+    pub(super) fn local_provider(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<InstanceView> {
+        let discovery = &self.dependencies.registry.discovery;
+        let local = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
+        local.filter(|local| !local.is_copy)
     }
 }

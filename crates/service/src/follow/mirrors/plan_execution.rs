@@ -6,6 +6,7 @@ use futures_util::future::try_join_all;
 
 use super::instance_counts::InstanceCounts;
 use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
+use super::timeouts::add_timeouts;
 use crate::base::caller::Caller;
 use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::loops::progress::SyncLoopKind;
@@ -188,6 +189,7 @@ impl SyncWorker {
         let mut instance = to_full_instance(service, &write.endpoint, &write.registered);
         if needs_sync_marker {
             self.add_sync_marker(&mut instance);
+            add_timeouts(&mut instance, product);
         }
         match write.operation {
             WriteOperation::Register => client.register_copy(namespace, &instance, product).await?,

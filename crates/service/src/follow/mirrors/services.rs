@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use super::timeouts::{needs_timeouts, remove_timeouts};
 use crate::follow::error::Result;
 use crate::follow::loops::worker::SyncWorker;
 use client::{Client, ClientError, FullInstance, Product};
@@ -37,7 +38,7 @@ impl SyncWorker {
         for (service, mut listed) in instances {
             self.add_disabled_instances(client, product, &service, &mut listed)
                 .await?;
-            let remote = self.partition_by_kind(client, &service, listed).await?;
+            let remote = self.partition_by_kind(client, product, &service, listed).await?;
             services.insert(service, remote);
         }
         Ok(services)
@@ -65,7 +66,7 @@ impl SyncWorker {
                     let mut listed = listed?;
                     self.add_disabled_instances(client, product, service, &mut listed)
                         .await?;
-                    Some(self.partition_by_kind(client, service, listed).await?)
+                    Some(self.partition_by_kind(client, product, service, listed).await?)
                 }
             });
         }
@@ -102,6 +103,7 @@ impl SyncWorker {
     async fn partition_by_kind(
         &self,
         client: &mut Client,
+        product: Product,
         service: &ServiceKey,
         listed: Vec<FullInstance>,
     ) -> Result<RemoteService> {
@@ -138,12 +140,15 @@ impl SyncWorker {
                 continue;
             }
             let is_ephemeral = instance.ephemeral.unwrap_or(is_ephemeral);
+            let needs_timeouts =
+                has_sync_marker(&instance, self.cluster_id()) && needs_timeouts(&instance, product);
             let (registered, origin) = self.parse_remote_instance(instance);
             if is_ephemeral {
                 remote.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
                     origin,
+                    needs_timeouts,
                 })
             } else {
                 remote.persistent.insert(endpoint, registered);
@@ -156,12 +161,16 @@ impl SyncWorker {
         Ok(remote)
     }
 
-    /// Returns a remote instance without the sync marker in its metadata, and its origin.
+    /// Returns a remote instance without the metadata that the sync adds to copies, and its origin.
     pub(in crate::follow) fn parse_remote_instance(
         &self,
         instance: FullInstance,
     ) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
+        // An application inherits both the marker and the timeouts from an edit of the copy that had its address.
+        if metadata.contains_key(SYNC_MARKER_METADATA_KEY) {
+            remove_timeouts(&mut metadata);
+        }
         let origin = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
             _ if instance.is_copy => InstanceOrigin::ByOtherCluster,
             None => InstanceOrigin::ByApplication,

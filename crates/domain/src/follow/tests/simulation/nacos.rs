@@ -223,6 +223,7 @@ impl Nacos {
                 endpoint,
                 registered,
                 origin,
+                needs_timeouts: false,
             });
         }
         there
