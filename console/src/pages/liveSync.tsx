@@ -267,6 +267,9 @@ function Problems({ status }: { status: Status }) {
               'They are missing on one side and will be deleted on the other. Configs can be restored from their history.',
             )}
           </p>
+          <p className="second">
+            {t('An instance that the remote registry lists as healthy stays there until you choose a side for it.')}
+          </p>
           <ul className="bullets">
             {[
               ...(status.heldDeletions ?? []),

@@ -8,7 +8,7 @@ use http::Method;
 use serde_json::json;
 
 use self::preview::{confirmation_text, preview_text};
-use self::status::{describe_held_deletions, status_text};
+use self::status::{HEALTHY_INSTANCES_NOTE, describe_held_deletions, has_held_remote_instance, status_text};
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
@@ -119,7 +119,11 @@ async fn confirm_deletions(context: &mut Context, yes: bool) -> Result<(), Failu
         Some(deletions) => context.confirm_on_terminal(&deletions, yes)?,
         None => context.confirm_write("resume sync between the registries")?,
     }
-    send_sync_action(context, "confirm").await
+    send_sync_action(context, "confirm").await?;
+    if status.as_ref().is_some_and(has_held_remote_instance) {
+        warn(HEALTHY_INSTANCES_NOTE);
+    }
+    Ok(())
 }
 
 async fn start_sync(

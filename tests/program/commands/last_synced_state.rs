@@ -109,6 +109,11 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
             .run_ok(&format!("follow nacos {remote} --yes"))
             .contains(to_there)
     );
+    // Its provider may still be running, because the other registry lists it as healthy.
+    wait_until_blocking("the deletion of the instance is held", || {
+        target.run_ok("follow resolve").contains("DEFAULT_GROUP/db")
+    });
+    target.run_ok("follow resolve --all --keep ours --yes");
     for side in [target, source] {
         wait_until_blocking("both sides have all changes", || {
             registry_state(side) == "here there - - there old [0, 0]"

@@ -66,7 +66,8 @@ pub(crate) enum FollowCommand {
     ///
     /// After either side of a migration was restored from a backup, use `follow nacos --take-over` instead.
     Resume {
-        /// Also sync the config and instance deletions that await confirmation by an operator.
+        /// Also sync the config and instance deletions that await confirmation by an operator. Instances that the remote
+        /// registry lists as healthy are skipped.
         #[arg(long)]
         remove: bool,
         /// Do not ask before the deletions.

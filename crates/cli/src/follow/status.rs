@@ -5,6 +5,9 @@ use domain::api::sync::SyncStatus;
 
 /// Maximum number of held deletions that the status names. `rnacos follow resolve` lists all.
 const HELD_DELETIONS_MAX: usize = 20;
+/// Names the held deletions that `resume --remove` skips.
+pub(super) const HEALTHY_INSTANCES_NOTE: &str =
+    "an instance that the remote registry lists as healthy is deleted only by `rnacos follow resolve`";
 
 /// Lines of the form `name: value`.
 #[derive(Default)]
@@ -36,7 +39,19 @@ pub(super) fn describe_held_deletions(status: &SyncStatus) -> Option<String> {
     let count = held_deletion_count(status);
     let mut lines = StatusLines::default();
     add_held_deletions(status, &mut lines, usize::MAX);
-    (count > 0).then(|| format!("{}This deletes {}.", lines.0, format_count(count, "item")))
+    let count_text = format_count(count, "item");
+    let summary = if has_held_remote_instance(status) {
+        format!("This deletes up to {count_text}; {HEALTHY_INSTANCES_NOTE}.")
+    } else {
+        format!("This deletes {count_text}.")
+    };
+    (count > 0).then_some(lines.0 + &summary)
+}
+
+/// Whether the deletion of an instance in the remote registry is held.
+pub(super) fn has_held_remote_instance(status: &SyncStatus) -> bool {
+    let mut deletions = status.held_deletions.iter();
+    deletions.any(|deletion| !deletion.is_local && deletion.item.starts_with("instance "))
 }
 
 fn held_deletion_count(status: &SyncStatus) -> u64 {
@@ -101,6 +116,9 @@ fn add_sync_problems(status: &SyncStatus, lines: &mut StatusLines) {
             format!("{}; {advice}", held_deletion_count(status)),
         );
         add_held_deletions(status, lines, HELD_DELETIONS_MAX);
+        if has_held_remote_instance(status) {
+            lines.add("note", HEALTHY_INSTANCES_NOTE);
+        }
     }
     if !status.report.error.is_empty() && status.report.error != status.report.halt_reason {
         let outlook = if status.report.needs_operator {

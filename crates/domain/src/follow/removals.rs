@@ -42,9 +42,11 @@ pub enum RemovalEffect {
     /// The instance was deregistered in this cluster while the sync ran. The removal is not delayed, because it could
     /// then delete the application's next registration.
     Received,
-    /// An operator must confirm the removal, because it is already held, is inferred only from a copied base, or could
-    /// deregister a running application.
+    /// An operator must confirm the removal, because it is already held, or is inferred only from a copied base.
     Unverified,
+    /// The removal could deregister a running application. It is held, and a confirmation of all held removals does not
+    /// cover it.
+    MayBeRunning,
 }
 
 /// Guards one registry against mass removal of configs or instances by tracking pending and recent removals.
@@ -126,8 +128,9 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         let total_in_window = missing.len() + self.recent.len();
         let exceeds_half = lost_in_window > 1 && lost_in_window * 2 > remaining_count + lost_in_window;
         let exceeds_tenth = total_in_window > 1 && total_in_window * 10 > remaining_count + total_in_window;
-        let needs_operator =
-            |effect| (exceeds_half && is_lost(effect)) || effect == RemovalEffect::Unverified;
+        let is_always_held =
+            |effect| matches!(effect, RemovalEffect::Unverified | RemovalEffect::MayBeRunning);
+        let needs_operator = |effect| (exceeds_half && is_lost(effect)) || is_always_held(effect);
         let held_count = missing
             .iter()
             .filter(|(_, effect)| needs_operator(*effect))
@@ -144,7 +147,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
                 || effect == RemovalEffect::Received
                 || !(exceeds_tenth || effect == RemovalEffect::EmptiesService);
             let needs_operator = needs_operator(effect);
-            let is_confirmed = confirmation_covers(if needs_operator { held_count } else { lost_now });
+            let is_confirmed = effect != RemovalEffect::MayBeRunning
+                && confirmation_covers(if needs_operator { held_count } else { lost_now });
             if (is_confirmed && is_lost(effect)) || (needs_no_delay && !needs_operator) {
                 self.recent.push_back(RecentRemoval {
                     key: key.clone(),

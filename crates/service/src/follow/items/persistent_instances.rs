@@ -14,7 +14,6 @@ use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::loops::progress::SyncLoopKind;
 use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::RemoteClientPool;
-use client::Product;
 use domain::follow::ItemBase;
 use domain::follow::{Fingerprint, RemoteService, RemovalEffect, SyncKeyRange};
 use domain::model::{Endpoint, ServiceKey};
@@ -136,7 +135,6 @@ impl SyncWorker {
         // count towards a mass deletion.
         let remote = sync.pool.remote_registry();
         let held = BTreeSet::from_iter(sync.backlog.removals());
-        let remote_checks_health = matches!(sync.pool.product, Product::Nacos | Product::Nacos1);
         for item in &mut listed {
             if item.fingerprints.remote.is_none()
                 && item.bases.own.synced.is_some()
@@ -151,12 +149,12 @@ impl SyncWorker {
             }
             if item.fingerprints.local.is_some() || item.bases.own.is_tombstone() {
                 sync.seen_locally.insert(item.key.clone());
-            } else if sync.seen_locally.contains(&item.key) {
+            } else if sync.seen_locally.contains(&item.key) && item.bases.own.held_deletion.is_none() {
                 item.effect = RemovalEffect::Received;
-            } else if remote_checks_health && sync.lists.is_healthy_remotely(&item.key) {
-                // The instance was deregistered locally while the sync was not running. Its application may have moved
-                // back to the remote registry since.
-                item.effect = RemovalEffect::Unverified;
+            } else if sync.lists.is_healthy_remotely(&item.key) {
+                // The local deregistration was not copied when it happened. Its application may have moved back to the
+                // remote registry since.
+                item.effect = RemovalEffect::MayBeRunning;
             }
             let base = &item.bases.own;
             if base.is_registered

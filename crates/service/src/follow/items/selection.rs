@@ -243,12 +243,13 @@ impl SyncWorker {
                 && writes.remote == Some(ItemWrite::Create);
             match deletion_side {
                 Some(side) if !base.is_chosen => {
-                    let effect =
-                        if base.held_deletion == Some(side) || (base.is_copied && side == SyncSide::Local) {
-                            RemovalEffect::Unverified
-                        } else {
-                            item.effect
-                        };
+                    let needs_confirmation =
+                        base.held_deletion == Some(side) || (base.is_copied && side == SyncSide::Local);
+                    let effect = if needs_confirmation && item.effect != RemovalEffect::MayBeRunning {
+                        RemovalEffect::Unverified
+                    } else {
+                        item.effect
+                    };
                     missing[side].push((item.key.clone(), effect));
                     settled_bases.insert(item.key.clone(), settled);
                     deletion_candidates.insert(item.key, item.bases);
