@@ -239,7 +239,10 @@ def edit_here(api: Registry, service: str, cluster: str, port: int, weight: floa
     row = api.instance(PROD, service, cluster, port)
     key = {"namespaceId": PROD, "groupName": GROUP, "serviceName": service, "clusterName": cluster}
     instance = key | {"ip": row["ip"], "port": port}
-    if weight is None:
+    if weight is None and row.get("site"):
+        # The maintenance of a copy is rejected, but an edit is synced.
+        api.json("PUT", "/v3/admin/ns/instance/partial", **instance, ephemeral=True, enabled=enabled)
+    elif weight is None:
         api.json("PUT", "/v3/console/rnacos/instances", enabled=enabled, instances=[instance])
     else:
         api.json("PUT", "/v3/admin/ns/instance/partial", **instance, ephemeral=True, weight=weight)

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::ServiceRegistry;
 use crate::base::caller::Caller;
-use domain::model::{Endpoint, ServiceKey};
+use domain::model::{Endpoint, ServiceKey, address};
 use domain::naming::{EnableIntent, InstanceOverride, OverridePatch};
 use domain::state::NAMING_BATCH_MAX;
-use engine::error::Result;
+use engine::error::{Error, Result};
 
 /// The result of taking instances offline or bringing them online.
 #[derive(Debug, Default)]
@@ -23,7 +23,8 @@ impl ServiceRegistry {
     /// an open-ended maintenance.
     ///
     /// # Errors
-    /// The Raft write fails; some instances may have been changed.
+    /// An instance to disable is a copy of a live migration, and none is changed. Or the Raft write fails, and some
+    /// instances may have been changed.
     pub async fn set_instances_enabled(
         &self,
         chosen: Vec<(ServiceKey, Endpoint)>,
@@ -31,6 +32,10 @@ impl ServiceRegistry {
         until_ms: Option<i64>,
         caller: &Caller,
     ) -> Result<MaintenanceResult> {
+        if !enabled {
+            self.reject_migration_copies(&chosen)?;
+        }
+
         let is_unlimited = !enabled && until_ms.is_none();
         let patch = OverridePatch {
             enabled: Some(enabled),
@@ -81,6 +86,29 @@ impl ServiceRegistry {
             }
         }
         Ok(result)
+    }
+
+    /// A maintenance cannot follow a provider that restarts in the remote registry, because its copy disappears. A
+    /// replica of another site writes nothing there, so its overrides apply as usual.
+    fn reject_migration_copies(&self, chosen: &[(ServiceKey, Endpoint)]) -> Result<()> {
+        if self.state.sync_task().is_none_or(|task| task.is_read_only) {
+            return Ok(());
+        }
+
+        let copy = self.discovery.with_registry(|registry, _| {
+            chosen.iter().find(|(service, named)| {
+                let instance = registry.instance(service, &registry.find_endpoint(service, named));
+                instance.is_some_and(|instance| instance.is_copy)
+            })
+        });
+        let Some((service, endpoint)) = copy else {
+            return Ok(());
+        };
+        Err(Error::Invalid(format!(
+            "instance {} of {} is registered in the remote registry of the live migration; take it offline there",
+            address::join_host_port(&endpoint.ip, endpoint.port),
+            service.name()
+        )))
     }
 
     /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.

@@ -613,7 +613,7 @@ impl State {
             .map(|it| set.apply_to_instance(&it.instance)))
     }
 
-    fn instance_override(
+    pub(super) fn instance_override(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,

@@ -81,6 +81,16 @@ impl State {
             let is_inherited = Feature::InheritedOverrides.is_enabled_at_level(self.level)
                 && !self.has_operator_override(pending, service, endpoint)?;
             let mut patches = diff_as_patches(&effective, &wanted);
+            // A new instance is the registration of an application, which ends no maintenance. The next comparison
+            // takes it offline in the remote registry.
+            if guard.expected.is_none()
+                && Feature::SyncedMaintenance.is_enabled_at_level(self.level)
+                && self
+                    .instance_override(pending, service, endpoint)?
+                    .is_some_and(|(set, _)| set.outlives_instance())
+            {
+                patches.iter_mut().for_each(|patch| patch.enabled = None);
+            }
             // Remote lists do not show whether an operator or the application drained an instance. Store an override,
             // so that the instance stays drained when its application registers in this cluster, until the sync has
             // asked the remote registry.
