@@ -1,12 +1,16 @@
 //! Queries the listeners of a config.
 
 use http::Method;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::configs::{v1_config_params, v3_config_params};
+use super::registry_sync::is_sync_client_version;
 use super::releases::parse_response;
-use super::{Client, ResourceKey, Result};
+use super::{Client, Product, ResourceKey, Result};
 use domain::api::listeners::{ClusterDeliveryStatus, ListeningClient};
+
+/// Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
+const CLIENTS_PATH: &str = "/v3/admin/cs/config/listener/clients";
 
 /// The clients that listen to a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -111,18 +115,65 @@ impl Client {
     }
 
     async fn fetch_listeners(&mut self, key: ResourceKey<'_>, options: &[(&str, &str)]) -> Result<Listeners> {
-        // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
-        let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self
             .request_extension_if_supported(
                 Method::GET,
-                path,
+                CLIENTS_PATH,
                 &[&v3_config_params(key)[..], options].concat(),
             )
             .await
         {
             return parse_response::<ClusterDeliveryStatus>(found).map(Listeners::from);
         }
+        let status = self.listener_md5s(key).await?;
+        let md5 = self
+            .get_config(key)
+            .await?
+            .map(|config| config.md5)
+            .unwrap_or_default();
+        let clients: Vec<_> = status
+            .iter()
+            .map(|(ip, has)| Listener {
+                is_current: has.as_str() == Some(&md5),
+                ip: ip.clone(),
+                ..Listener::default()
+            })
+            .collect();
+        Ok(Listeners {
+            md5,
+            silent: Vec::new(),
+            listening: clients.len(),
+            current: clients.iter().filter(|client| client.is_current).count(),
+            clients,
+            ..Listeners::default()
+        })
+    }
+
+    /// The addresses of the applications that listen to a config on any node. Clusters that sync with the server are
+    /// excluded.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn listening_applications(
+        &mut self,
+        key: ResourceKey<'_>,
+        product: Product,
+    ) -> Result<Vec<String>> {
+        if product == Product::Own {
+            let found = self
+                .request_extension(Method::GET, CLIENTS_PATH, &v3_config_params(key))
+                .await?;
+            let mut clients = parse_response::<ClusterDeliveryStatus>(found)?.found.clients;
+            clients.retain(|client| !is_sync_client_version(&client.agent));
+            return Ok(clients.into_iter().map(|client| client.ip).collect());
+        }
+        // Nacos lists the address that a gRPC client reports, and the sync reports none.
+        let addresses = self.listener_md5s(key).await?.into_iter().map(|(ip, _)| ip);
+        Ok(addresses.filter(|ip| !ip.is_empty()).collect())
+    }
+
+    /// The MD5 that each listening address has.
+    async fn listener_md5s(&mut self, key: ResourceKey<'_>) -> Result<Map<String, Value>> {
         let status = match self
             .request_v3(
                 Method::GET,
@@ -139,28 +190,10 @@ impl Client {
                 found.get("lisentersGroupkeyStatus").cloned()
             }
         };
-        let md5 = self
-            .get_config(key)
-            .await?
-            .map(|config| config.md5)
-            .unwrap_or_default();
-        let status = status.as_ref().and_then(Value::as_object);
-        let clients: Vec<_> = status
-            .into_iter()
-            .flatten()
-            .map(|(ip, has)| Listener {
-                is_current: has.as_str() == Some(&md5),
-                ip: ip.clone(),
-                ..Listener::default()
-            })
-            .collect();
-        Ok(Listeners {
-            md5,
-            silent: Vec::new(),
-            listening: clients.len(),
-            current: clients.iter().filter(|client| client.is_current).count(),
-            clients,
-            ..Listeners::default()
-        })
+        Ok(status
+            .as_ref()
+            .and_then(Value::as_object)
+            .cloned()
+            .unwrap_or_default())
     }
 }

@@ -151,7 +151,7 @@ fn literal_regex(text: &str) -> String {
 
 /// Whether this client version belongs to an rnacos cluster that syncs with the server, not to an
 /// application.
-fn is_sync_client_version(version: &str) -> bool {
+pub(super) fn is_sync_client_version(version: &str) -> bool {
     version.starts_with(SYNC_CLIENT_VERSION_PREFIX)
 }
 

@@ -88,6 +88,11 @@ pub(super) async fn converge(random: &mut StdRng) {
         if finish().await || world(|w| w.verdict.violation.is_some()) {
             return;
         }
+        // The sync copies no beta version, service settings or namespace name, and deletes no namespace.
+        if let Some(address) = followed().filter(|_| round > 1) {
+            copy("import", address, "--policy overwrite").await;
+            world(|w| w.repeat_remote_deletions(address));
+        }
     }
     let output = run("follow finish").await.1;
     let keys = Vec::from_iter(all_keys().filter(|key| output.contains(&key.label())));

@@ -301,6 +301,21 @@ impl World {
         }
     }
 
+    /// Deletes the namespace and the beta version in rnacos if the registry does not have them.
+    pub(super) fn repeat_remote_deletions(&mut self, address: Address) {
+        for key in [Key::Namespace, Key::Beta] {
+            if self.servers[address.server()].get(key).is_none() && key.read(&self.node).is_some() {
+                let outcome = self.node.log.execute(&key.command(&None, false));
+                self.note(format!(
+                    "user: deletes {key:?} in rnacos ({:?})",
+                    outcome.expect("applied")
+                ));
+                let value = key.read(&self.node);
+                self.record(RNACOS, key, &value, None);
+            }
+        }
+    }
+
     pub(super) fn edit_remotely(&mut self, address: Address, key: Key, random: &mut StdRng) {
         let (now, server) = (self.now(), &mut self.servers[address.server()]);
         let before = server.get(key);

@@ -5,8 +5,11 @@ export const migration: Record<string, string> = {
   'Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.':
     '另一个 rnacos 集群正在同步该注册中心，同时只能有一个。',
   Applications: '应用',
-  'Applications that only read configs from it cannot be detected. Check for those before you finish.':
-    '仅在那里读取配置的应用无法得知。请自行检查，然后完成。',
+  'Config listeners are checked when you finish. Applications that only poll it cannot be detected.':
+    '完成同步时会检查配置的监听者。只进行轮询的应用无法发现。',
+  'listens to this config': '监听此配置',
+  'An instance that the remote registry lists as healthy stays there until you choose a side for it.':
+    '在远端注册中心仍然健康的实例会保留，直到你为它选择一侧。',
   'Backup token': '备份令牌',
   'Before you migrate': '迁移前须知',
   'Start sync': '开始同步',

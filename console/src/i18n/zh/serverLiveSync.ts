@@ -9,7 +9,33 @@ export const syncMessages: Record<string, string> = {
   'the namespace was deleted in the remote registry, but kept locally': '对方已删除它，此处仍保留',
   'the namespace was deleted locally, but kept in the remote registry': '此处已删除它，对方仍保留',
   'gray version {} of {}: {}': '{2} 的灰度版本 {1}：{3}',
-  'the content differs in the remote registry': '对方的内容不同',
+  'the content or the rule differs in the remote registry; import again with --policy overwrite before you switch its clients':
+    '对方的内容或规则不同；切换其客户端之前，请用 --policy overwrite 重新导入',
+  'this gray release is active only in the remote registry; import again before you switch its clients':
+    '此灰度发布只在对方生效；切换其客户端之前，请重新导入',
+  'it was changed or stopped only in this cluster': '仅在本集群中被修改或停止',
+  'failed to compare it: {}': '比较失败：{1}',
+  'failed to compare them: {}': '比较失败：{1}',
+  'gray versions': '灰度版本',
+  'failed to read those of {} configs: {}': '{1} 个配置的灰度版本读取失败：{2}',
+  'settings of {}': '{1} 的设置',
+  'it was changed in the remote registry, and the sync does not copy that; import again with --policy overwrite':
+    '对方已修改，而同步不会复制此类变更；请用 --policy overwrite 重新导入',
+  'it was deleted in the remote registry; delete it here, or create it there again':
+    '对方已删除；请在此处删除它，或在对方重新创建',
+  'the remote registry no longer has the imported settings; check whether they are still needed':
+    '对方已没有导入过的设置；请确认是否仍然需要',
+  'other clients': '其他客户端',
+  'applications that only poll instance lists or configs cannot be seen, nor can the connections of a node whose address was not given; check the access log of the remote registry':
+    '无法发现只轮询实例列表或配置的应用，也无法发现未给出地址的节点上的连接；请检查远端注册中心的访问日志',
+  'clients of {}': '{1} 的客户端',
+  'failed to list them: {}': '查询失败：{1}',
+  'config listeners': '配置的监听者',
+  'r-nacos does not list them': 'r-nacos 不提供此列表',
+  '{} of {} configs were not checked: {}': '{2} 个配置中有 {1} 个未检查：{3}',
+  'the remote registry lists listeners too slowly': '远端注册中心查询监听者的速度太慢',
+  'instance {} of {} is registered in the remote registry of the live migration; take it offline there':
+    '{2} 的实例 {1} 注册在在线迁移的远端注册中心；请在那里将它下线',
   'this gray release is active only in this cluster; stop it here if its clients should get the stable version':
     '它的客户端只在此处得到它；如果应使用正式配置，请在此处停止它',
   '{} is served only by the remote registry': '{1} 只在对方提供',

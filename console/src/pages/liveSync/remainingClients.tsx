@@ -41,7 +41,7 @@ export function Remaining({ status }: { status: Status }) {
               <Empty
                 title={t('No application uses the remote registry')}
                 about={t(
-                  'Applications that only read configs from it cannot be detected. Check for those before you finish.',
+                  'Config listeners are checked when you finish. Applications that only poll it cannot be detected.',
                 )}
               />
             )
@@ -79,6 +79,11 @@ function ServiceName({ text }: { text: string }) {
 
 export function Users({ users }: { users: User[] }) {
   const { t } = useTranslation();
+  const kindLabels: Record<string, string> = {
+    instance: t('registered'),
+    connection: t('connected'),
+    listener: t('listens to this config'),
+  };
   return (
     <table>
       <Columns names={[t('Service still in use'), t('Used by')]} />
@@ -92,9 +97,7 @@ export function Users({ users }: { users: User[] }) {
               {users.slice(0, NAMES_MAX).map(({ kind, who }) => (
                 <div key={kind + who}>
                   <span className="mono">{who}</span>{' '}
-                  <span className="second">
-                    {kind === 'instance' ? t('registered') : kind === 'connection' ? t('connected') : t('subscribed')}
-                  </span>
+                  <span className="second">{kindLabels[kind] ?? t('subscribed')}</span>
                 </div>
               ))}
               {users.length > NAMES_MAX && (

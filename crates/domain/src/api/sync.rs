@@ -147,7 +147,7 @@ pub struct FinishSyncResultJson {
     pub remaining: Vec<RemainingClient>,
     /// The items whose conflicts have not been dismissed.
     pub conflicts: Vec<String>,
-    /// The configs that were not synced or compared, each with the reason.
+    /// The differences that do not prevent ending the sync, and the items and clients that could not be checked.
     pub warnings: Vec<String>,
 }
 
@@ -157,8 +157,8 @@ pub struct FinishSyncResultJson {
 pub struct RemainingClient {
     /// Namespace, group and name of a service; empty for an application that is only connected.
     pub service: String,
-    /// `instance`, `subscriber`, `connection` or `difference`. For a `difference`, `service` names the item that
-    /// differs between the registries and `who` is the reason.
+    /// `instance`, `subscriber`, `connection`, `listener` or `difference`. For a `listener`, `service` names one of its
+    /// configs. For a `difference`, `service` names the item that differs between the registries and `who` is the reason.
     pub kind: Cow<'static, str>,
     /// The client's address and, if known, its application name and SDK.
     pub who: String,

@@ -331,6 +331,11 @@ impl Decision {
         self.writes == Sides::default() && self.hold.is_none()
     }
 
+    /// Whether the local side is missing a change that the remote side has, or may have, made.
+    pub fn is_local_outdated(&self) -> bool {
+        self.writes.local.is_some() || self.hold.is_some()
+    }
+
     /// The base after the write to `target`, which replaces the version `old`. `after` has the resulting versions.
     pub fn base_after(&self, target: SyncSide, old: Option<&Fingerprint>, after: Versions<'_>) -> ItemBase {
         let mut synced = after.local.zip(after.remote).map(|(local, remote)| Sides {

@@ -10,6 +10,7 @@ use domain::api::sync::FinishSyncResultJson;
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
+use rnacos_service::follow::requests::finish::FinishCheck;
 use rnacos_service::follow::requests::start::SyncOptions;
 use rnacos_service::follow::{RegistryAddress, SyncPhase, SyncSide, SyncTask};
 
@@ -237,17 +238,18 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let caller = call.caller();
     call.reply_async(async move {
-        let remaining = if force {
-            Vec::new()
+        let migration = &services.migration;
+        let check = if force {
+            FinishCheck::default()
         } else {
-            services
-                .migration
+            migration
                 .follow
-                .finish_blockers(&services.migration.sync_dependencies)
+                .check_finish(&migration.sync_dependencies)
                 .await?
         };
-        let conflicts = services.migration.follow.conflicts().await?;
-        let warnings = services.migration.follow.uncompared_configs();
+        let remaining = check.blockers;
+        let conflicts = migration.follow.conflicts().await?;
+        let warnings = [migration.follow.uncompared_configs(), check.warnings].concat();
         if remaining.is_empty() {
             let phase = if force {
                 SyncPhase::Dropping

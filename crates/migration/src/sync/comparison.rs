@@ -5,6 +5,7 @@ use domain::follow::{
     SyncGuard, SyncKey, SyncSide, decide,
 };
 use domain::model::Md5;
+use domain::naming::Metadata;
 use tokio::time::Instant;
 
 use super::snapshot::{Snapshot, merge};
@@ -30,6 +31,9 @@ pub struct Comparison {
     pub decision: Decision,
     /// The stored base at the time of the comparison.
     pub stored: ItemBase,
+    /// The metadata that operators have set for an instance in this cluster. It is written as a remote override, so that
+    /// it survives the application's next registration.
+    pub labels: Metadata,
     pub(super) rules: MergeRules,
     pub(super) compared_at: Instant,
 }
@@ -69,6 +73,7 @@ impl Comparison {
             items,
             decision,
             stored: bases.own.clone(),
+            labels: Metadata::default(),
             rules,
             compared_at: Instant::now(),
         }

@@ -92,7 +92,9 @@ impl RemoteRegistry {
             Some(_) => client.register_instance(namespace, &request).await?,
         }
         if writes_override {
-            request.metadata.clear();
+            request
+                .metadata
+                .retain(|key, _| comparison.labels.get(key).is_some());
             client.update_registered_instance(namespace, &request).await?;
         }
         let keeps_overrides = author == InstanceAuthor::Application && self.product.has_operator_overrides();
@@ -178,8 +180,9 @@ impl RemoteRegistry {
             {
                 // Omit the registered metadata from the override, or it would hide the metadata of later registrations.
                 if self.product.has_operator_overrides() {
-                    edit.metadata
-                        .retain(|key, value| registered.metadata.get(key) != Some(value));
+                    edit.metadata.retain(|key, value| {
+                        registered.metadata.get(key) != Some(value) || comparison.labels.get(key).is_some()
+                    });
                 }
                 client
                     .update_registered_instance(edit.name.public_namespace(), &to_request(&edit))

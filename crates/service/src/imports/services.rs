@@ -151,7 +151,7 @@ impl ServiceRegistry {
 
     /// Reduces a service to the settings that this server supports. Returns the local ones, unless they are the
     /// defaults, and a warning for each unsupported part.
-    pub(super) fn comparable_service(&self, it: &mut Service) -> Result<(Option<Snapshot>, Vec<String>)> {
+    pub(crate) fn comparable_service(&self, it: &mut Service) -> Result<(Option<Snapshot>, Vec<String>)> {
         let (supported, notes) = self.supported_settings(it.clone())?;
         let local = self
             .describe(&it.name.service_key())

@@ -251,8 +251,11 @@ impl SyncWorker {
     }
 
     /// Schedules the configs after `last_verified` for a comparison of their attributes, which lists and notifications
-    /// omit.
-    pub(in crate::follow) async fn schedule_attribute_checks(&self, last_verified: &mut Option<SyncKey>) {
+    /// omit. Returns these configs.
+    pub(in crate::follow) async fn schedule_attribute_checks(
+        &self,
+        last_verified: &mut Option<SyncKey>,
+    ) -> Vec<ConfigKey> {
         let backlog = &mut *self.config_backlog.lock().await;
         let mut next_keys = Vec::from_iter(
             backlog
@@ -262,9 +265,9 @@ impl SyncWorker {
         );
         *last_verified = (next_keys.len() > ATTRIBUTE_CHECKS_PER_PASS)
             .then(|| (*next_keys.select_nth_unstable(ATTRIBUTE_CHECKS_PER_PASS - 1).1).clone());
-        backlog
-            .unverified
-            .extend(next_keys.into_iter().take(ATTRIBUTE_CHECKS_PER_PASS).cloned());
+        next_keys.truncate(ATTRIBUTE_CHECKS_PER_PASS);
+        backlog.unverified.extend(next_keys.iter().copied().cloned());
+        next_keys.into_iter().filter_map(config_key).collect()
     }
 }
 

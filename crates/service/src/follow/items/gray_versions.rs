@@ -1,16 +1,28 @@
-//! Monitors local gray versions during registry sync. They are not synced, but override the synced config for
-//! some clients.
+//! Compares gray versions during registry sync. They are not synced, but override the synced config for some clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
 
 use super::item_sync::AllowedWrites;
 use crate::follow::SyncKey;
-use crate::follow::error::Result;
-use crate::follow::key_format::config_path;
-use crate::follow::loops::sync_state::FailureCategory;
+use crate::follow::error::{Result, isolate_item_failure};
+use crate::follow::key_format::{config_name_parts, config_path};
 use crate::follow::loops::worker::SyncWorker;
-use crate::follow::pool::RemoteClientPool;
-use client::Client;
+use crate::follow::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
+use client::{Client, Product};
 use domain::follow::SyncGuard;
 use domain::model::ConfigKey;
+use migration::difference::{Difference, Finding};
+
+/// The result of comparing gray versions.
+#[derive(Default)]
+pub(in crate::follow) struct GrayComparison {
+    /// The gray versions that differ, or that could not be read.
+    pub(in crate::follow) findings: Vec<Finding>,
+    /// The names of the gray versions that the remote registry has listed, by config.
+    pub(in crate::follow) remote: BTreeMap<ConfigKey, BTreeSet<Box<str>>>,
+}
 
 impl SyncWorker {
     /// Whether a gray version of the config was created or changed in this cluster. If so, a remote deletion of the
@@ -67,51 +79,135 @@ impl SyncWorker {
         }))
     }
 
-    /// Stops the local gray versions that were stopped remotely, and reports those that differ.
-    pub(in crate::follow) async fn compare_gray_versions(&self, pool: &mut RemoteClientPool) -> Result<()> {
+    /// Compares the local gray versions, and the remote ones of the configs `keys`. Stops the local gray versions that
+    /// were stopped remotely.
+    pub(in crate::follow) async fn compare_gray_versions(
+        &self,
+        pool: &mut RemoteClientPool,
+        keys: &[ConfigKey],
+    ) -> Result<GrayComparison> {
+        let mut comparison = list_remote_gray_versions(pool, keys).await?;
+
         let state = &self.dependencies.configs.state;
-        let mut failures = Vec::new();
+        let mut names = comparison.remote.clone();
         for key in state.keys_with_gray_versions() {
-            if !self.task.includes_namespace(&key.namespace_id()) {
-                continue;
-            }
-            for gray in state.gray_versions(&key).as_slice() {
-                // Nacos lists only the beta version. Any other gray version may still exist there, so it is not deleted
-                // locally.
-                let is_listed = *gray.name == *"beta" || pool.product == client::Product::Own;
-                let allowed_writes = if is_listed {
-                    AllowedWrites::DeleteLocally
-                } else {
-                    AllowedWrites::Nothing
-                };
-                let attempt = self
-                    .sync_item(
-                        pool,
-                        &SyncKey::Gray(key.clone(), gray.name.clone()),
-                        allowed_writes,
-                    )
-                    .await?;
-                let reason = match attempt.remote {
-                    Some(remote) if remote.md5 == gray.md5 => continue,
-                    None if state.gray_version(&key, &gray.name).is_none() => continue,
-                    None if !is_listed && self.unchanged_gray_version(&key, &gray.name).await?.is_some() => {
-                        continue;
-                    }
-                    Some(_) => "the content differs in the remote registry",
-                    None => {
-                        "this gray release is active only in this cluster; stop it here if its clients should get the \
-                         stable version"
-                    }
-                };
-                failures.push(format!(
-                    "gray version {} of {}: {reason}",
-                    gray.name,
-                    config_path(&key)
-                ));
+            if self.task.includes_namespace(&key.namespace_id()) {
+                let local = state.gray_versions(&key);
+                let local_names = local.as_slice().iter().map(|gray| gray.name.clone());
+                names.entry(key).or_default().extend(local_names);
             }
         }
-        self.lock_sync_state()
-            .set_failures(FailureCategory::GrayVersions, failures);
-        Ok(())
+
+        for (key, names) in names {
+            for name in names {
+                let compared = self.compare_gray_version(pool, &key, &name).await;
+                let (reason, difference) = match isolate_item_failure(compared)? {
+                    Ok(None) => continue,
+                    Ok(Some((reason, difference))) => (reason.to_owned(), difference),
+                    Err(error) => (format!("failed to compare it: {error}"), Difference::Unverifiable),
+                };
+                comparison.findings.push(Finding {
+                    item: format!("gray version {name} of {}", config_path(&key)),
+                    reason,
+                    difference,
+                });
+            }
+        }
+        Ok(comparison)
     }
+
+    async fn compare_gray_version(
+        &self,
+        pool: &mut RemoteClientPool,
+        config: &ConfigKey,
+        name: &str,
+    ) -> Result<Option<(&'static str, Difference)>> {
+        // Nacos lists only the beta version. Any other gray version may still exist there, so it is not deleted locally.
+        let is_listed = name == "beta" || pool.product == Product::Own;
+        let allowed_writes = if is_listed {
+            AllowedWrites::DeleteLocally
+        } else {
+            AllowedWrites::Nothing
+        };
+        let key = SyncKey::Gray(config.clone(), name.into());
+        let attempt = self.sync_item(pool, &key, allowed_writes).await?;
+        let is_imported_and_unlisted =
+            !is_listed && self.unchanged_gray_version(config, name).await?.is_some();
+        if attempt.difference.is_none() || is_imported_and_unlisted {
+            return Ok(None);
+        }
+
+        let exists_locally = self
+            .dependencies
+            .configs
+            .state
+            .gray_version(config, name)
+            .is_some();
+        let reason = match attempt.remote {
+            None if !exists_locally => return Ok(None),
+            None => {
+                "this gray release is active only in this cluster; stop it here if its clients should get the stable \
+                 version"
+            }
+            Some(_) if !attempt.is_local_outdated => "it was changed or stopped only in this cluster",
+            Some(_) if exists_locally => {
+                "the content or the rule differs in the remote registry; import again with --policy overwrite before \
+                 you switch its clients"
+            }
+            Some(_) => {
+                "this gray release is active only in the remote registry; import again before you switch its clients"
+            }
+        };
+        let difference = if attempt.is_local_outdated && is_listed {
+            Difference::Outdated
+        } else {
+            Difference::ChangedInTarget
+        };
+        Ok(Some((reason, difference)))
+    }
+}
+
+/// Asks for the gray versions of each config, because no list includes them.
+async fn list_remote_gray_versions(
+    pool: &mut RemoteClientPool,
+    keys: &[ConfigKey],
+) -> Result<GrayComparison> {
+    let mut comparison = GrayComparison::default();
+    // r-nacos has no gray versions.
+    if pool.product == Product::RNacos {
+        return Ok(comparison);
+    }
+
+    let mut requests = Vec::new();
+    for (client, batch) in pool.distribute_work(keys, REQUEST_CONCURRENCY) {
+        requests.push(list_gray_names(client, batch));
+    }
+    let mut errors = Vec::new();
+    for (key, listed) in keys
+        .iter()
+        .zip(try_join_all(requests).await?.into_iter().flatten())
+    {
+        match listed {
+            Ok(names) if names.is_empty() => {}
+            Ok(names) => comparison.remote.extend([(key.clone(), names)]),
+            Err(error) => errors.push(error),
+        }
+    }
+
+    comparison.findings.extend(errors.first().map(|error| Finding {
+        item: "gray versions".to_owned(),
+        reason: format!("failed to read those of {} configs: {error}", errors.len()),
+        difference: Difference::Unverifiable,
+    }));
+    Ok(comparison)
+}
+
+async fn list_gray_names(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Result<BTreeSet<Box<str>>>>> {
+    let mut names = Vec::with_capacity(keys.len());
+    for key in keys {
+        let listed = client.list_gray_versions(config_name_parts(key)).await;
+        let listed = isolate_item_failure(listed.map_err(Into::into))?;
+        names.push(listed.map(|versions| versions.into_iter().map(|gray| gray.name.into()).collect()));
+    }
+    Ok(names)
 }

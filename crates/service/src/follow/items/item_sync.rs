@@ -73,6 +73,8 @@ pub(in crate::follow) struct SyncAttempt {
     pub(in crate::follow) difference: Option<&'static str>,
     /// Whether a user must choose a side.
     pub(in crate::follow) is_undecided: bool,
+    /// Whether this cluster was missing a change that the remote registry has, or may have, made.
+    pub(in crate::follow) is_local_outdated: bool,
     /// A base that has yet to be stored.
     base: Option<ItemBase>,
 }
@@ -211,6 +213,7 @@ impl SyncWorker {
                 .map(|snapshot| snapshot.fingerprint.clone()),
             difference: comparison.difference(),
             is_undecided: comparison.decision.base.undecided.is_some(),
+            is_local_outdated: comparison.decision.is_local_outdated(),
             base: None,
         };
         if self.skips_mcp_namesake(client, &comparison).await? {
@@ -256,6 +259,7 @@ impl SyncWorker {
             return Ok(SyncAttempt { base, ..attempt });
         };
         let author = self.instance_author(&comparison);
+        comparison.labels = self.operator_labels(key);
         let is_written = match side {
             SyncSide::Local => self.copy_to_local(client, &mut comparison).await?,
             SyncSide::Remote => match registry.write(client, &mut &*self, &comparison, author).await? {

@@ -19,7 +19,7 @@ use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::RemoteClientPool;
 use client::Client;
 use domain::follow::{Sides, SyncGuard, diff_as_patches};
-use domain::naming::Instance;
+use domain::naming::{Instance, Metadata};
 use engine::error::Error;
 use migration::item::{self, Item};
 use migration::sync::{Comparison, InstanceAuthor, RemoteRegistry, Snapshot};
@@ -41,6 +41,19 @@ impl SyncWorker {
         } else {
             InstanceAuthor::Unknown
         }
+    }
+
+    /// The metadata that operators have set for an instance in this cluster.
+    pub(in crate::follow) fn operator_labels(&self, key: &SyncKey) -> Metadata {
+        let SyncKey::Persistent(service, endpoint) = key else {
+            return Metadata::default();
+        };
+        let discovery = &self.dependencies.registry.discovery;
+        let labels = discovery.with_registry(|registry, _| {
+            let overrides = registry.operator_settings(service)?.instances.get(endpoint)?;
+            (!overrides.is_inherited).then(|| overrides.metadata.clone())
+        });
+        labels.unwrap_or_default()
     }
 
     /// The registered values of an instance, if an override that the sync has copied hides them.

@@ -8,8 +8,9 @@ use tokio::time::sleep;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::follow::SyncKey;
-use crate::follow::error::{Result, isolate_item_failure};
+use crate::follow::error::Result;
 use crate::follow::pool::RemoteClientPool;
+use domain::model::ConfigKey;
 use engine::clock;
 
 /// Minimum delay between two passes of the low-frequency sync loop.
@@ -20,14 +21,23 @@ const PASS_DELAY_MAX: Duration = Duration::from_mins(1);
 /// maximum.
 const PASS_DELAY_FACTOR: u32 = 9;
 
+/// What a pass of the periodic sync leaves for the next one.
+#[derive(Default)]
+struct PassState {
+    /// The last config whose attributes were scheduled for a comparison; `None` to begin with the first.
+    last_verified: Option<SyncKey>,
+    /// The configs that had remote gray versions. They are read in every pass, so that their differences stay listed.
+    with_remote_gray_versions: Vec<ConfigKey>,
+}
+
 impl SyncWorker {
     /// Periodically syncs the data that has no change notifications, until the future is dropped.
     pub(in crate::follow) async fn run_periodic_sync(&self) {
         let mut pool = RemoteClientPool::default();
-        let mut last_verified = None;
+        let mut state = PassState::default();
         loop {
             let started = clock::now();
-            let pause = match self.run_periodic_sync_pass(&mut pool, &mut last_verified).await {
+            let pause = match self.run_periodic_sync_pass(&mut pool, &mut state).await {
                 Ok(()) => (started.elapsed() * PASS_DELAY_FACTOR)
                     .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
                     .max(started.elapsed()),
@@ -43,11 +53,7 @@ impl SyncWorker {
         }
     }
 
-    async fn run_periodic_sync_pass(
-        &self,
-        pool: &mut RemoteClientPool,
-        last_verified: &mut Option<SyncKey>,
-    ) -> Result<()> {
+    async fn run_periodic_sync_pass(&self, pool: &mut RemoteClientPool, state: &mut PassState) -> Result<()> {
         self.verify_sync_ownership(pool.connect(&self.task).await?)
             .await?;
         self.sync_namespaces(pool).await?;
@@ -55,18 +61,21 @@ impl SyncWorker {
         if self.is_halted() {
             return Ok(());
         }
-        if let Err(error) = isolate_item_failure(self.compare_gray_versions(pool).await)? {
-            let failure = format!("failed to compare gray versions: {error}");
-            self.lock_sync_state()
-                .set_failures(FailureCategory::GrayVersions, vec![failure]);
-        }
-        let product = pool.product;
-        let client = pool.primary_client()?;
+
+        let mut keys = Vec::new();
         if self.task.is_read_only {
-            self.copy_attributes(client).await?;
+            self.copy_attributes(pool.primary_client()?).await?;
         } else {
-            self.schedule_attribute_checks(last_verified).await;
+            keys = self.schedule_attribute_checks(&mut state.last_verified).await;
+            keys.extend(state.with_remote_gray_versions.iter().cloned());
         }
-        self.sync_ai_resources(client, product).await
+        let gray_versions = self.compare_gray_versions(pool, &keys).await?;
+        state.with_remote_gray_versions = gray_versions.remote.into_keys().collect();
+        let failures = gray_versions.findings.iter().map(ToString::to_string).collect();
+        self.lock_sync_state()
+            .set_failures(FailureCategory::GrayVersions, failures);
+
+        let product = pool.product;
+        self.sync_ai_resources(pool.primary_client()?, product).await
     }
 }

@@ -1,133 +1,160 @@
-//! Finishes a registry sync: lists the clients that still use the remote registry, and removes the mirrored
-//! instances.
+//! Finishes a registry sync: checks that nothing is left behind, and removes the mirrored instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::final_comparison;
+use super::final_comparison::{self, parse_finding};
+use super::remaining_clients::RemoteClients;
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::follow::MarkerOwner;
 use crate::follow::RegistryAddress;
 use crate::follow::error::Result;
-use crate::follow::key_format::service_path;
 use crate::follow::loops::progress::SyncLoopKind;
-use crate::follow::loops::watch::SYNC_MARKER_SERVICE;
 use crate::follow::loops::worker::SyncWorker;
-use crate::follow::mirrors::services::{has_sync_marker, instance_endpoint};
 use crate::follow::pool::RemoteClientPool;
 use crate::follow::{
-    RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, marker,
+    RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncReport, SyncTask, marker,
 };
-use client::{Client, FullInstance};
 pub use domain::api::sync::RemainingClient;
 use domain::follow::{ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
 use domain::injected_bugs::{self, ServerBug};
-use domain::model::address;
-use domain::model::{NamespaceId, ServiceKey};
+use domain::model::ServiceKey;
 use domain::naming::LocalInstances;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
+use migration::difference::{Difference, DifferenceRule, Finding};
 
-/// Number of services whose subscribers are queried concurrently.
-const QUERY_CONCURRENCY: usize = 16;
-/// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
-/// must not change.
-const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
+/// The reason why a paused sync cannot be finished.
+const PAUSED_REASON: &str = "paused, so the two registries may differ; resume it first";
+
+/// What the checks before the end of a sync have found.
+#[derive(Debug, Default)]
+pub struct FinishCheck {
+    /// The clients and differences that prevent the end of the sync.
+    pub blockers: Vec<RemainingClient>,
+    /// The other differences, and what could not be checked.
+    pub warnings: Vec<String>,
+}
 
 impl RegistrySync {
-    /// Lists all clients that still use the remote registry.
+    /// Lists the clients that still use the remote registry, except for config listeners, which take long to find.
     ///
     /// # Errors
     /// There is no sync task, or the remote registry does not respond.
     pub fn remaining_clients(&self) -> BoxFuture<'_, engine::error::Result<Vec<RemainingClient>>> {
         Box::pin(async move {
-            let Some((task, _)) = self.task_and_report()? else {
-                return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
-            };
+            let (task, _) = self.require_task()?;
             // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
             if task.is_read_only {
                 return Ok(Vec::new());
             }
-            Ok(remote_clients(self, &task).await?)
+            let clients = RemoteClients::list(self, &task, &mut RemoteClientPool::default()).await?;
+            Ok(clients.remaining.into_iter().collect())
         })
     }
 
-    /// Lists the blockers for finishing the registry sync: the remaining clients, the problems that the
-    /// sync has found, and the differences that a new comparison finds.
+    /// Checks whether the registry sync can finish: lists the remaining clients, the problems that the sync has found,
+    /// and the differences that a new comparison finds.
     ///
     /// # Errors
     /// Same as [`RegistrySync::remaining_clients`].
-    pub fn finish_blockers<'a>(
+    pub fn check_finish<'a>(
         &'a self,
         dependencies: &'a Arc<SyncDependencies>,
-    ) -> BoxFuture<'a, engine::error::Result<Vec<RemainingClient>>> {
+    ) -> BoxFuture<'a, engine::error::Result<FinishCheck>> {
         Box::pin(async move {
-            let mut blockers = self.remaining_clients().await?;
-            let Some((task, report)) = self.task_and_report()? else {
-                return Ok(blockers);
-            };
-            // An unreachable remote site can no longer be synced, so differences do not block finishing.
-            if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
-                return Ok(blockers);
+            let (task, _) = self.require_task()?;
+            let mut pool = RemoteClientPool::default();
+            let mut clients = RemoteClients::default();
+            if !task.is_read_only {
+                clients = RemoteClients::list(self, &task, &mut pool).await?;
+                clients.add_config_listeners(&mut pool).await?;
+            } else if pool.connect(&task).await.is_err() {
+                // An unreachable remote site can no longer be synced, so differences do not block finishing.
+                return Ok(FinishCheck::default());
             }
-            let seconds = report.standstill_ms / 1_000;
-            let standstill =
-                (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
-            // During a live migration, report each item that failed to sync as a difference, even if no
-            // consistency check has detected it yet.
-            let is_migration = !task.is_read_only
-                && (report.halt_reason.is_empty()
-                    || !injected_bugs::is_enabled(ServerBug::DisplacedFinishSkipsComparison));
-            let paused = (is_migration && task.phase == SyncPhase::Paused).then(|| {
-                if report.halt_reason.is_empty() {
-                    PAUSED_MESSAGE.to_owned()
+
+            let mut check = FinishCheck {
+                blockers: clients.remaining.into_iter().collect(),
+                warnings: Vec::new(),
+            };
+            let differences = self.find_differences(dependencies).await?;
+            for finding in differences.into_iter().chain(clients.unseen) {
+                if DifferenceRule::default().is_failure(finding.difference) {
+                    check.blockers.push(RemainingClient {
+                        service: finding.item,
+                        kind: "difference".into(),
+                        who: finding.reason,
+                    });
                 } else {
-                    format!("copying: {}", report.halt_reason)
+                    check.warnings.push(finding.to_string());
                 }
-            });
-            let failed = report
-                .failures
-                .iter()
-                .filter(|line| is_migration && (line.starts_with("service ") || line.starts_with("config ")));
-            let final_differences = if task.phase == SyncPhase::Running
-                && !injected_bugs::is_enabled(ServerBug::FinishUnchecked)
-            {
-                Box::pin(final_comparison::differences(dependencies, &task)).await?
-            } else {
-                Vec::new()
-            };
-            let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
-            let undecided = Vec::from_iter(undecided.map(|undecided_item| {
-                format!(
-                    "{}: undecided: {}; choose a side with `rnacos follow resolve`",
-                    undecided_item.item, undecided_item.reason
-                )
-            }));
-            let mut reported_items = BTreeSet::new();
-            let items = undecided
-                .iter()
-                .chain(&report.differences)
-                .chain(failed)
-                .chain(&final_differences);
-            let items = items.filter(|line| reported_items.insert(line.split(": ").next()));
-            for line in items.chain(&standstill).chain(&paused) {
-                let (item, reason) = line.split_once(": ").unwrap_or(("", line));
-                blockers.push(RemainingClient {
-                    service: item.to_owned(),
-                    kind: "difference".into(),
-                    who: reason.to_owned(),
-                });
             }
-            Ok(blockers)
+            Ok(check)
         })
     }
 
+    /// Returns one finding for each item that differs, and the reasons why the sync is not working.
+    async fn find_differences(
+        &self,
+        dependencies: &Arc<SyncDependencies>,
+    ) -> engine::error::Result<Vec<Finding>> {
+        let Some((task, report)) = self.task_and_report()? else {
+            return Ok(Vec::new());
+        };
+        let is_migration = !task.is_read_only
+            && (report.halt_reason.is_empty()
+                || !injected_bugs::is_enabled(ServerBug::DisplacedFinishSkipsComparison));
+        let is_compared =
+            task.phase == SyncPhase::Running && !injected_bugs::is_enabled(ServerBug::FinishUnchecked);
+        let compared = if is_compared {
+            Box::pin(final_comparison::differences(dependencies, &task)).await?
+        } else {
+            Vec::new()
+        };
+
+        let undecided = self.undecided_items(Some(task.base_id())).await?;
+        let mut findings = Vec::from_iter(undecided.into_iter().map(|undecided| Finding {
+            item: undecided.item,
+            reason: format!(
+                "undecided: {}; choose a side with `rnacos follow resolve`",
+                undecided.reason
+            ),
+            difference: Difference::Outdated,
+        }));
+        findings.extend(
+            report
+                .differences
+                .iter()
+                .map(|line| parse_finding(line, Difference::Outdated)),
+        );
+        if is_migration {
+            findings.extend(report.failures.iter().filter_map(|line| classify_failure(line)));
+        }
+        findings.extend(compared);
+
+        // The first failure of an item is kept, or else its first warning.
+        findings.sort_by_key(|finding| !DifferenceRule::default().is_failure(finding.difference));
+        let mut items = BTreeSet::new();
+        findings.retain(|finding| items.insert(finding.item.clone()));
+
+        findings.extend(describe_interruptions(
+            &report,
+            is_migration && task.phase == SyncPhase::Paused,
+        ));
+        Ok(findings)
+    }
+
+    fn require_task(&self) -> engine::error::Result<(SyncTask, SyncReport)> {
+        let no_task = || Error::NotFound(SyncEditRejection::NoTask.to_string());
+        self.task_and_report()?.ok_or_else(no_task)
+    }
+
     /// Returns all last-synced records in the replicated state.
-    async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
+    pub(super) async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let records = read_storage(&self.state, |state| {
             let mut records = BTreeMap::new();
             let read = state.for_each_sync_record(|key, record| records.extend([(key, record)]));
@@ -137,126 +164,37 @@ impl RegistrySync {
     }
 }
 
-/// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
-/// to it.
-async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<RemainingClient>> {
-    let mut pool = RemoteClientPool::default();
-    let records = follow.stored_sync_records().await?;
-    pool.connect(task).await?;
-    let product = pool.product;
-    let client = pool.primary_client()?;
-    let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
-    if namespaces.is_empty() {
-        let explicit_namespaces = client.namespaces().await?;
-        let implicit = client.find_implicit_namespaces(&explicit_namespaces).await?.ids;
-        let ids = explicit_namespaces
-            .into_iter()
-            .map(|namespace| namespace.id)
-            .chain(implicit);
-        namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
-    }
-    let mut remaining = BTreeSet::new();
-    let mut services = BTreeSet::new();
-    for id in namespaces {
-        let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
-        instances.retain(|instance| {
-            let service = ServiceKey::new(&id, &instance.group, &instance.service);
-            services.insert(service.clone());
-            let has_record = records.contains_key(&SyncKey::Copy(service, instance_endpoint(instance)));
-            !(instance.is_copy || (has_record && has_sync_marker(instance, follow.node.cluster_id())))
-        });
-        add_registered_clients(client, &id, &instances, &mut remaining).await?;
-    }
-    let services = Vec::from_iter(services);
-    // r-nacos does not report which subscribers are sync connections, so identify them by their subscription
-    // to the marker service.
-    let sync_connections = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
-    let batch_size = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
-    let subscribers = services
-        .chunks(batch_size)
-        .map(|batch| list_remote_subscribers(client.clone(), batch));
-    let subscribers = try_join_all(subscribers).await?.into_iter().flatten();
-    remaining
-        .extend(subscribers.filter(|remaining_client| !sync_connections.contains(&remaining_client.who)));
-    add_connected_clients(client, &mut remaining).await?;
-    Ok(remaining.into_iter().collect())
-}
-
-async fn list_remote_subscribers(
-    mut client: Client,
-    services: &[ServiceKey],
-) -> Result<Vec<RemainingClient>> {
-    let mut remaining = Vec::new();
-    for service in services {
-        let id = service.namespace_id();
-        let key = (id.as_public_str(), service.group(), service.name());
-        let subscribers = client.service_subscribers(key).await?;
-        remaining.extend(subscribers.into_iter().map(|who| RemainingClient {
-            service: service_path(service),
-            kind: "subscriber".into(),
-            who,
-        }));
-    }
-    Ok(remaining)
-}
-
-/// Adds the applications with instances in a remote namespace to the list of remaining clients.
-async fn add_registered_clients(
-    client: &mut Client,
-    id: &NamespaceId,
-    instances: &[FullInstance],
-    remaining: &mut BTreeSet<RemainingClient>,
-) -> Result<()> {
-    let mut is_ephemeral_by_service = BTreeMap::new();
-    for instance in instances {
-        let service = ServiceKey::new(id, &instance.group, &instance.service);
-        let known = instance
-            .ephemeral
-            .or_else(|| is_ephemeral_by_service.get(&service).copied());
-        let is_ephemeral = match known {
-            Some(is_ephemeral) => is_ephemeral,
-            // The listings of Nacos 1 and 2 do not report whether an instance is ephemeral.
-            None => client
-                .fetch_ephemeral_flag(id.as_public_str(), instance)
-                .await?
-                .unwrap_or(true),
-        };
-        if is_ephemeral {
-            remaining.insert(RemainingClient {
-                service: service_path(&service),
-                kind: "instance".into(),
-                who: address::join_host_port(&instance.ip, instance.port),
-            });
-        }
-        is_ephemeral_by_service.insert(service, is_ephemeral);
-    }
-    Ok(())
-}
-
-/// Adds the connected applications that have neither instances nor subscriptions. They probably only read
-/// configs.
-async fn add_connected_clients(client: &mut Client, remaining: &mut BTreeSet<RemainingClient>) -> Result<()> {
-    let has_ip = |remaining_client: &RemainingClient, ip: &str| {
-        let rest = remaining_client.who.strip_prefix(ip);
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
+/// Classifies a line of [`SyncReport::failures`]. `None` if the final comparison has a more recent result.
+fn classify_failure(line: &str) -> Option<Finding> {
+    let difference = match line.split(' ').next() {
+        // An item that failed to sync differs, even if no consistency check has detected that yet.
+        Some("service" | "config") => Difference::Outdated,
+        Some("gray") => return None,
+        // Prompts and skills have no base that would show which side has changed them.
+        _ => Difference::Unverifiable,
     };
-    for connection in client.connected_applications().await? {
-        if !remaining
-            .iter()
-            .any(|remaining_client| has_ip(remaining_client, &connection.ip))
-        {
-            let details = [connection.ip, connection.application, connection.sdk];
-            let details = details
-                .iter()
-                .filter(|detail| !detail.is_empty() && *detail != "unknown");
-            remaining.insert(RemainingClient {
-                service: String::new(),
-                kind: "connection".into(),
-                who: details.map(String::as_str).collect::<Vec<_>>().join(" "),
-            });
-        }
+    Some(parse_finding(line, difference))
+}
+
+/// Reports a stalled or paused sync. The item `copying` is part of the JSON API, and must not change.
+fn describe_interruptions(report: &SyncReport, is_paused: bool) -> Vec<Finding> {
+    let mut reasons = Vec::new();
+    let seconds = report.standstill_ms / 1_000;
+    if seconds > 0 {
+        reasons.push(format!("registry sync has been stalled for {seconds} s"));
     }
-    Ok(())
+    if is_paused && report.halt_reason.is_empty() {
+        reasons.push(PAUSED_REASON.to_owned());
+    } else if is_paused {
+        reasons.push(report.halt_reason.clone());
+    }
+
+    let findings = reasons.into_iter().map(|reason| Finding {
+        item: "copying".to_owned(),
+        reason,
+        difference: Difference::Outdated,
+    });
+    findings.collect()
 }
 
 impl SyncWorker {
