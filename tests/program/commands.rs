@@ -31,6 +31,7 @@ mod push_conflicts;
 mod results;
 mod rollback;
 mod run;
+mod running_sync;
 mod tls;
 
 use std::fs;

@@ -2,6 +2,7 @@
 
 mod first_round;
 mod nacos;
+mod outages;
 mod read_only_replica;
 
 use std::net::SocketAddr;
@@ -29,6 +30,19 @@ async fn start_sync(server: &TestServer, nacos: &MockNacos) {
     let form = format!("url={}&confirmed=true", nacos.url);
     wait_until("it follows", async || {
         server.post(SYNC_PATH, &form).await.status == 200
+    })
+    .await;
+}
+
+async fn begin_sync(cluster: &Cluster, nacos: &MockNacos) {
+    let begin = SyncTask {
+        url: nacos.url.as_str().into(),
+        ..SyncTask::default()
+    };
+    wait_until("it follows", async || {
+        let command = Command::Follow(Box::new(SyncEdit::Begin(begin.clone())));
+        let core = cluster.node(1).server().consensus();
+        core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
     })
     .await;
 }
@@ -397,12 +411,17 @@ async fn another_cluster_can_take_over_sync() {
         status["phase"] == "paused" && status["displacedBy"] != ""
     })
     .await;
-    wait_until("its copy ends", async || {
+    wait_until("its heartbeats end", async || {
         send_ok(&first, "PUT", beat).await;
-        nacos.listed_instances("shop").is_empty()
+        nacos.silence_of("10.0.0.1:1") > Duration::from_secs(12)
     })
     .await;
     assert_eq!(visible_instances(&first, "shop").await.len(), 1);
+    send_ok(&first, "DELETE", instance).await;
+    wait_until("its copy ends with the provider", async || {
+        nacos.listed_instances("shop").is_empty()
+    })
+    .await;
     first.close().await;
     second.close().await;
 }
@@ -412,16 +431,7 @@ async fn sync_fails_over_before_synced_instances_expire() {
     let nacos = MockNacos::start();
     nacos.connect("shop", "10.0.0.1", 1);
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    let begin = SyncTask {
-        url: nacos.url.as_str().into(),
-        ..SyncTask::default()
-    };
-    wait_until("it follows", async || {
-        let command = Command::Follow(Box::new(SyncEdit::Begin(begin.clone())));
-        let core = cluster.node(1).server().consensus();
-        core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
-    })
-    .await;
+    begin_sync(&cluster, &nacos).await;
     let list = "/nacos/v1/ns/instance/list?serviceName=shop";
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=2";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=2";

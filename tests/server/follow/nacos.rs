@@ -16,8 +16,10 @@ use std::time::{Duration, Instant};
 use domain::model::Md5;
 use serde_json::{Value, json};
 
-/// HTTP clients expire after this time without a heartbeat. In Nacos it is 30 s.
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
+/// HTTP clients expire after this time without a heartbeat, unless their metadata sets another. In Nacos it is 30 s.
+pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long Nacos lists a long poll, even if its client has exited.
+const LONG_POLL_TIMEOUT: Duration = Duration::from_millis(29_500);
 
 /// A service instance that a client registered with the mock Nacos.
 #[derive(Clone, Debug)]
@@ -50,6 +52,17 @@ pub(crate) struct MockNacosState {
     pub(crate) refused: u32,
     /// Number of heartbeats that kept an instance alive, by IP address and port.
     beats: BTreeMap<String, u32>,
+    /// The address and the start of a long poll for the configs of the group `g`.
+    pub(crate) long_poll: Option<(&'static str, Instant)>,
+}
+
+/// What the nodes of a cluster do not share.
+#[derive(Default)]
+pub(crate) struct MockNodeState {
+    /// Whether the node closes every connection.
+    pub(crate) is_stopped: bool,
+    /// The applications that are connected to the node over gRPC.
+    pub(crate) connected_ips: Vec<&'static str>,
 }
 
 /// A running mock server. It runs until the test process exits.
@@ -57,19 +70,30 @@ pub(crate) struct MockNacosState {
 pub(crate) struct MockNacos {
     pub(crate) url: String,
     state: Arc<Mutex<MockNacosState>>,
+    node: Arc<Mutex<MockNodeState>>,
 }
 
 type Params = BTreeMap<String, String>;
 
 impl MockNacos {
     pub(crate) fn start() -> MockNacos {
+        MockNacos::start_node(Arc::default())
+    }
+
+    /// Starts another node of the same cluster.
+    pub(crate) fn add_node(&self) -> MockNacos {
+        MockNacos::start_node(Arc::clone(&self.state))
+    }
+
+    fn start_node(state: Arc<Mutex<MockNacosState>>) -> MockNacos {
         let (listener, grpc) = bind_port_pair();
         // Hold the gRPC port as well: a syncing server also connects to it, so it must not belong to another server.
         std::thread::spawn(move || grpc.incoming().for_each(drop));
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let nacos = MockNacos {
             url,
-            state: Arc::default(),
+            state,
+            node: Arc::default(),
         };
         let server = nacos.clone();
         std::thread::spawn(move || {
@@ -83,6 +107,10 @@ impl MockNacos {
 
     pub(crate) fn state(&self) -> MutexGuard<'_, MockNacosState> {
         self.state.lock().expect("no panic")
+    }
+
+    pub(crate) fn node(&self) -> MutexGuard<'_, MockNodeState> {
+        self.node.lock().expect("no panic")
     }
 
     pub(crate) fn publish(&self, group: &str, data_id: &str, content: &str) {
@@ -127,6 +155,11 @@ impl MockNacos {
         self.state().beats.get(address).copied().unwrap_or_default()
     }
 
+    /// Time since the last heartbeat or registration of an HTTP client.
+    pub(crate) fn silence_of(&self, address: &str) -> Duration {
+        self.state().last_heartbeats[&format!("{address}#true")].elapsed()
+    }
+
     /// Address and weight of each instance that is listed for a service.
     pub(crate) fn listed_instances(&self, service: &str) -> Vec<(String, f64)> {
         let grouped = format!("DEFAULT_GROUP@@{service}");
@@ -142,7 +175,12 @@ impl MockNacos {
         let mut reader = BufReader::new(socket);
         loop {
             let (verb, path, params) = read_request(&mut reader)?;
-            let (status, body) = {
+            if self.node().is_stopped {
+                return None;
+            }
+            let (status, body) = if path == "/v2/core/loader/current" {
+                (200, self.node().list_connections().to_string())
+            } else {
                 let mut state = self.state();
                 let response = state.handle_request(&verb, &path, &params);
                 state.track_duplicates();
@@ -188,6 +226,17 @@ fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, P
     Some((verb, path, params.collect()))
 }
 
+impl MockNodeState {
+    fn list_connections(&self) -> Value {
+        let rows = self.connected_ips.iter().map(|ip| {
+            let details =
+                json!({"clientIp": ip, "version": "Nacos-Java-Client:v2.4.3", "labels": {"source": "sdk"}});
+            (*ip, json!({"metaInfo": details}))
+        });
+        rows.collect()
+    }
+}
+
 impl MockNacosState {
     fn weight(&self, instance: &RegisteredInstance) -> f64 {
         self.weights
@@ -215,10 +264,12 @@ impl MockNacosState {
 
     fn expire_clients(&mut self) {
         let beaten = &self.last_heartbeats;
-        self.clients.retain(|(client, _), _| {
-            beaten
-                .get(client)
-                .is_none_or(|beaten| beaten.elapsed() < HEARTBEAT_TIMEOUT)
+        self.clients.retain(|(client, _), instance| {
+            let own_timeout = instance.metadata["preserved.ip.delete.timeout"].as_str();
+            let timeout = own_timeout.map_or(HEARTBEAT_TIMEOUT, |ms| {
+                Duration::from_millis(ms.parse().expect("a number"))
+            });
+            beaten.get(client).is_none_or(|beaten| beaten.elapsed() < timeout)
         });
     }
 
@@ -243,6 +294,16 @@ impl MockNacosState {
             ]})),
             ("GET", "/v1/cs/configs") if !text("search").is_empty() => {
                 json(self.list_configs(text("pageNo")))
+            }
+            ("GET", "/v1/cs/configs") if text("beta") == "true" => json(json!({"code": 200, "data": null})),
+            ("GET", "/v1/cs/configs/listener") => {
+                // The gRPC connection of a sync reports no address.
+                let mut listeners = BTreeMap::from([("", "md5")]);
+                let long_poll = self
+                    .long_poll
+                    .filter(|(_, began)| began.elapsed() < LONG_POLL_TIMEOUT && key[1] == "g");
+                listeners.extend(long_poll.map(|(ip, _)| (ip, "md5")));
+                json(json!({"collectStatus": 200, "lisentersGroupkeyStatus": listeners}))
             }
             ("GET", "/v1/cs/configs") => match self.configs.get(&key) {
                 None => (200, String::new()),
