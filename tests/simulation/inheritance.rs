@@ -97,6 +97,7 @@ fn child_looks_like_a_plain_namespace_with_the_effective_data() {
         "inherited secrets",
         "guesses",
         "inherited lists",
+        "releases to all clients",
         "rotations",
         "links",
         "rejected links",

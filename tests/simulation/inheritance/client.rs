@@ -220,7 +220,8 @@ impl Client {
         let details = self.call(&request).await;
         let read = match (details["errorCode"].as_u64(), details["content"].as_str()) {
             (Some(0), Some(content)) => Read::Found(content.to_owned()),
-            (Some(300), _) => Read::Missing,
+            // A starting node sends the same error code, with another result code.
+            (Some(300), _) if details["resultCode"] == 500 => Read::Missing,
             (Some(403), _) => Read::Denied,
             _ => Read::Failed(details.to_string()),
         };

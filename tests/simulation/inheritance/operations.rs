@@ -126,7 +126,7 @@ impl Run {
         if namespace != CHILD && self.random.random_bool(0.5) {
             content += &format!("\npassword={REFERENCE}");
         }
-        self.release(namespace, data_id, vec![(audience, Some(content))])
+        self.change_version(namespace, data_id, (audience, Some(content)))
             .await
     }
 
@@ -138,14 +138,34 @@ impl Run {
             return Ok(());
         }
         let key @ (namespace, data_id, audience) = pick(&mut self.random, &grays);
-        let mut changes = vec![(audience, None)];
-        if self.random.random_bool(0.5) {
-            changes.insert(0, (Audience::Everybody, Some(self.model.versions[&key].clone())));
+        if self.random.random_bool(0.4) {
+            return self.change_version(namespace, data_id, (audience, None)).await;
         }
-        self.release(namespace, data_id, changes).await
+
+        // This is rejected if the stable version has changed since the gray release began.
+        let stable = (Audience::Everybody, Some(self.model.versions[&key].clone()));
+        if self
+            .try_release(namespace, data_id, vec![stable, (audience, None)])
+            .await?
+        {
+            self.cluster.verdict.count("releases to all clients");
+        }
+        Ok(())
     }
 
-    async fn release(&mut self, namespace: Namespace, data_id: DataId, changes: Vec<Change>) -> Checked {
+    async fn change_version(&mut self, namespace: Namespace, data_id: DataId, change: Change) -> Checked {
+        if self.try_release(namespace, data_id, vec![change]).await? {
+            return Ok(());
+        }
+        Err(format!("a valid change of {data_id} in {namespace} was rejected"))
+    }
+
+    async fn try_release(
+        &mut self,
+        namespace: Namespace,
+        data_id: DataId,
+        changes: Vec<Change>,
+    ) -> Checked<bool> {
         let kind = pick(&mut self.random, &["text", "properties"]);
         let describe = |(audience, content): &Change| {
             let [gray_name, gray_type, rule] = match audience {
@@ -160,7 +180,12 @@ impl Run {
         };
         // The developer may not read secrets, and would block each new reference.
         let body = json!({"changes": Vec::from_iter(changes.iter().map(describe)), "force": true});
-        self.write("POST /v3/console/rnacos/releases", Some(body)).await?;
+        if !self
+            .try_write("POST /v3/console/rnacos/releases", Some(body))
+            .await?
+        {
+            return Ok(false);
+        }
 
         for (audience, content) in changes {
             let key = (namespace, data_id, audience);
@@ -169,7 +194,7 @@ impl Run {
                 None => self.model.versions.remove(&key),
             };
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Deletes a config with its gray versions. If it is inherited, nothing changes.
