@@ -9,7 +9,7 @@ use domain::archive::ManifestFormat;
 use domain::config::Client;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, reserved_names, validate};
 use engine::error::{Error, Result};
-use rnacos_service::config::RawConfigName;
+use rnacos_service::config::{ConfigRead, RawConfigName};
 use rnacos_service::naming::ServiceName;
 
 /// The unvalidated namespace, group and Data ID of a config. A handler that needs a valid one calls
@@ -77,16 +77,9 @@ impl Call<'_> {
             }
         }
         let key = key()?;
+        let read = || self.services.configs.read(&key, None, &Client::default());
         match reserved_names::check(&key) {
-            Err(invalid)
-                if self
-                    .services
-                    .configs
-                    .read(&key, None, &Client::default())
-                    .is_none() =>
-            {
-                Err(Error::Illegal(invalid.to_string()))
-            }
+            Err(invalid) if matches!(read(), ConfigRead::Missing) => Err(Error::Illegal(invalid.to_string())),
             _ => Ok(key),
         }
     }

@@ -15,6 +15,7 @@ mod listeners;
 pub mod preview;
 pub mod promotion;
 mod publish_request;
+mod reading;
 pub mod rejected_polls;
 mod rollback;
 pub mod secrets;
@@ -31,7 +32,8 @@ pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::publish_request::to_request_error;
 pub use self::publish_request::{NewGrayVersion, PublishRequest, RawConfigName};
-use super::base::caller::{Caller, Identity};
+pub use self::reading::{ChosenVersion, ConfigRead, ServedVersion, UnresolvedVersion};
+use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::table_read_error;
 use super::base::read_index::ReadIndexBatcher;
@@ -44,8 +46,8 @@ use domain::access::VisibilityFilter;
 use domain::config::gray_base::BaseUpdate;
 use domain::config::provenance::ChangeSource;
 use domain::config::{
-    Authorship, Client, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish,
-    PublishPrecondition, Query, Removal, SelectedVersion, VersionSelector,
+    Authorship, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish, PublishPrecondition,
+    Query, Removal, VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
@@ -60,53 +62,6 @@ use engine::shutdown::Shutdown;
 const SHORT_FIELD_LENGTH_MAX: usize = 1_024;
 /// Maximum length of the message of a change, in characters.
 const CHANGE_MESSAGE_LENGTH_MAX: usize = 1_024;
-
-/// The version of a config that is served to a client.
-#[derive(Clone, Debug)]
-pub enum ServedVersion {
-    /// The stable version.
-    Stable(Arc<Entry>),
-    /// A gray version that matches the client's address, tag or labels.
-    Matched(Arc<GrayVersion>),
-    /// The gray version for the tag in the request.
-    Tag(Arc<GrayVersion>, String),
-}
-
-impl ServedVersion {
-    /// Namespace, group and Data ID of the config.
-    pub fn key(&self) -> &ConfigKey {
-        match self {
-            ServedVersion::Stable(entry) => &entry.key,
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.key,
-        }
-    }
-
-    /// Content of the served config version.
-    pub fn content(&self) -> &bytes::Bytes {
-        match self {
-            ServedVersion::Stable(entry) => &entry.content,
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.content,
-        }
-    }
-
-    /// Whether the content refers to secrets. It must then be passed to [`Configs::resolve_secrets`] before it is
-    /// served.
-    pub fn uses_secrets(&self) -> bool {
-        let attributes = match self {
-            ServedVersion::Stable(entry) => &entry.attributes,
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.attributes,
-        };
-        !attributes.secret_versions.is_empty()
-    }
-
-    /// MD5 of the content.
-    pub fn md5(&self) -> Md5 {
-        match self {
-            ServedVersion::Stable(entry) => entry.md5,
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => gray.md5,
-        }
-    }
-}
 
 /// The configs of the cluster, and the clients of this node that listen to them.
 #[derive(Debug)]
@@ -382,53 +337,6 @@ impl Configs {
             released => released?.warnings,
         };
         Ok((!warnings.is_empty()).then(|| warnings.join("; ")))
-    }
-
-    /// The version of a config that a client sees. With `tag`, only the gray version for that tag.
-    pub fn read(&self, key: &ConfigKey, tag: Option<&str>, client: &Client<'_>) -> Option<ServedVersion> {
-        match tag.filter(|tag| !tag.trim().is_empty()) {
-            Some(tag) => {
-                let selector = VersionSelector::tag(tag);
-                let gray = self.state.gray_version(key, selector.gray_name())?;
-                Some(ServedVersion::Tag(gray, tag.to_owned()))
-            }
-            None => Some(match self.state.select_config_version(key, client)? {
-                SelectedVersion::Stable(entry) => ServedVersion::Stable(entry),
-                SelectedVersion::Gray(gray) => ServedVersion::Matched(gray),
-            }),
-        }
-    }
-
-    /// Returns a copy of a config version with the values of its secrets in the content, and the MD5 of that content.
-    ///
-    /// # Errors
-    /// Same as [`SecretResolver::resolve`](super::secret_resolver::SecretResolver::resolve).
-    pub async fn resolve_secrets(&self, who: &Identity, mut served: ServedVersion) -> Result<ServedVersion> {
-        match &mut served {
-            ServedVersion::Stable(entry) => {
-                let (content, md5) = self
-                    .releases
-                    .resolver
-                    .resolve(who, &SelectedVersion::Stable(Arc::clone(entry)))
-                    .await?;
-                let entry = Arc::make_mut(entry);
-                entry.content = content;
-                entry.md5 = md5;
-                entry.md5_hex = md5.hex();
-            }
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
-                let (content, md5) = self
-                    .releases
-                    .resolver
-                    .resolve(who, &SelectedVersion::Gray(Arc::clone(gray)))
-                    .await?;
-                let gray = Arc::make_mut(gray);
-                gray.content = content;
-                gray.md5 = md5;
-                gray.md5_hex = md5.hex();
-            }
-        }
-        Ok(served)
     }
 
     /// Removes a config or one of its gray versions. Succeeds if it does not exist. Returns any warnings.

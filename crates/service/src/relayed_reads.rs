@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequirement, ApiArea, Credentials, Identity};
-use crate::config::ServedVersion;
+use crate::config::{ChosenVersion, ConfigRead, ServedVersion};
 use crate::naming::ResponseFormat;
 use crate::peer_queries::{PeerQuery, QueriedService};
 pub use crate::peer_queries::{RelayedCaller, RelayedConfigRead};
@@ -90,12 +90,13 @@ impl RelayedConfig {
             provenance: Provenance::default(),
             history: PackedHistoryRange::default(),
         };
-        Ok(Some(match requested_tag.filter(|tag| !tag.trim().is_empty()) {
-            Some(tag) => ServedVersion::Tag(as_gray_version(entry, GrayRule::tag(&tag)), tag),
-            None if is_beta => ServedVersion::Matched(as_gray_version(entry, GrayRule::beta(""))),
+        let chosen = match requested_tag.filter(|tag| !tag.trim().is_empty()) {
+            Some(tag) => ChosenVersion::Tag(as_gray_version(entry, GrayRule::tag(&tag)), tag),
+            None if is_beta => ChosenVersion::Matched(as_gray_version(entry, GrayRule::beta(""))),
             // HTTP responses do not distinguish other gray versions from the stable one.
-            None => ServedVersion::Stable(Arc::new(entry)),
-        }))
+            None => ChosenVersion::Stable(Arc::new(entry)),
+        };
+        Ok(Some(ServedVersion::from_peer(chosen)))
     }
 
     fn denial(&self) -> Option<AccessDenied> {
@@ -246,9 +247,9 @@ impl Services {
             Err(Error::Denied(reason)) => return Some(RelayedConfig::Denied(reason.to_string())),
             Err(_) => return None,
         };
-        let (attributes, modified_ms, rule) = match &version {
-            ServedVersion::Stable(entry) => (&entry.attributes, entry.modified_ms, None),
-            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
+        let (attributes, modified_ms, rule) = match version.chosen() {
+            ChosenVersion::Stable(entry) => (&entry.attributes, entry.modified_ms, None),
+            ChosenVersion::Matched(gray) | ChosenVersion::Tag(gray, _) => {
                 (&gray.attributes, gray.modified_ms, Some(&gray.rule))
             }
         };
@@ -302,10 +303,9 @@ impl Services {
             labels: Some(&read.labels),
         };
         match self.configs.read(&key, read.tag.as_deref(), &client) {
-            Some(stored) if stored.uses_secrets() => {
-                self.configs.resolve_secrets(&who, stored).await.map(Some)
-            }
-            version => Ok(version),
+            ConfigRead::Missing => Ok(None),
+            ConfigRead::Ready(version) => Ok(Some(version)),
+            ConfigRead::Unresolved(stored) => self.configs.resolve_secrets(&who, stored).await.map(Some),
         }
     }
 }

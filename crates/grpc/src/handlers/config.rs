@@ -23,7 +23,9 @@ use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 use rnacos_service::access::Identity;
-use rnacos_service::config::{PublishRequest, RawConfigName, ServedVersion};
+use rnacos_service::config::{
+    ChosenVersion, ConfigRead, PublishRequest, RawConfigName, ServedVersion, UnresolvedVersion,
+};
 
 /// The handler table entries for config requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
@@ -83,13 +85,12 @@ async fn response_with_content(
     {
         return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
-    // Content with secret values is built for each request, and must not be cached.
-    if !reading.uses_secrets()
+    if let Some(content) = reading.cacheable_content()
         && let Some(json) = call
             .services()
             .clients
             .large_contents
-            .get_or_encode(reading.content())
+            .get_or_encode(content)
             .await
     {
         call.compress(&json).await;
@@ -125,10 +126,12 @@ async fn read_config(
     // Record the read before fetching the config, so that a change in between triggers a notification instead of
     // counting as already read.
     let reports_late = listen::record_read(call, &key);
-    let mut reading = services.configs.read(&key, tag, &gray_match_properties(call));
-    if let Some(stored) = reading.take_if(|stored| stored.uses_secrets()) {
-        reading = Some(Box::pin(resolve_secrets(call, &key, stored)).await?);
-    }
+    let read = services.configs.read(&key, tag, &gray_match_properties(call));
+    let reading = match read {
+        ConfigRead::Missing => None,
+        ConfigRead::Ready(version) => Some(version),
+        ConfigRead::Unresolved(stored) => Some(Box::pin(resolve_secrets(call, &key, stored)).await?),
+    };
     if reports_late && let Some(reading) = &reading {
         listen::record_received_version(call, &key, reading);
     }
@@ -140,7 +143,7 @@ async fn read_config(
 async fn resolve_secrets(
     call: &Call,
     key: &ConfigKey,
-    stored: ServedVersion,
+    stored: UnresolvedVersion,
 ) -> Result<ServedVersion, Error> {
     let configs = &call.services().configs;
     let who = call.identity.get().unwrap_or(&Identity::Anonymous);
@@ -174,9 +177,9 @@ const TAG_HEADER: &str = "Vipserver-Tag";
 
 /// Builds a config query response without the config's content.
 fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
-    match reading {
-        ServedVersion::Stable(entry) => stable_version_response(entry),
-        ServedVersion::Matched(gray) => {
+    match reading.chosen() {
+        ChosenVersion::Stable(entry) => stable_version_response(entry),
+        ChosenVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
                 RuleKind::Beta
@@ -187,7 +190,7 @@ fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> 
             };
             gray_version_response(gray, tag)
         }
-        ServedVersion::Tag(gray, tag) => gray_version_response(gray, Some(tag)),
+        ChosenVersion::Tag(gray, tag) => gray_version_response(gray, Some(tag)),
     }
 }
 

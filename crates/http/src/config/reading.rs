@@ -20,7 +20,7 @@ use engine::settings::Consistency;
 use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 use rnacos_service::Services;
 use rnacos_service::access::Identity;
-use rnacos_service::config::ServedVersion;
+use rnacos_service::config::{ChosenVersion, ConfigRead, ServedVersion};
 use rnacos_service::relayed_reads::RelayedConfigRead;
 
 const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
@@ -39,39 +39,34 @@ pub(super) enum ConfigRenderer {
 }
 
 impl ConfigRenderer {
-    fn render(
-        self,
-        services: &Arc<Services>,
-        who: &Identity,
-        reading: Option<ServedVersion>,
-    ) -> Result<HandlerOutput> {
-        match (self, reading) {
-            (_, Some(stored)) if stored.uses_secrets() => {
+    fn render(self, services: &Arc<Services>, who: &Identity, read: ConfigRead) -> Result<HandlerOutput> {
+        match (self, read) {
+            (_, ConfigRead::Missing) => self.reply(None, None).map(HandlerOutput::Ready),
+            (_, ConfigRead::Unresolved(stored)) => {
                 let configs = Arc::clone(&services.configs);
                 let who = who.clone();
                 Ok(HandlerOutput::deferred(async move {
-                    self.render_uncached(Some(configs.resolve_secrets(&who, stored).await?))
+                    self.reply(Some(configs.resolve_secrets(&who, stored).await?), None)
                 }))
             }
-            (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
-            (ConfigRenderer::InJson(show), Some(reading))
-                if reading.content().len() >= SHARED_JSON_BYTES_MIN =>
+            (ConfigRenderer::InJson(_), ConfigRead::Ready(version))
+                if version.content().len() >= SHARED_JSON_BYTES_MIN =>
             {
                 let clients = Arc::clone(&services.clients);
                 Ok(HandlerOutput::deferred(async move {
-                    let json = clients.large_contents.get_or_encode(reading.content()).await;
-                    show(Some(reading), json)
+                    let json = clients.large_contents.get_or_encode(version.content()).await;
+                    self.reply(Some(version), json)
                 }))
             }
-            (ConfigRenderer::InJson(show), reading) => show(reading, None).map(HandlerOutput::Ready),
+            (_, ConfigRead::Ready(version)) => self.reply(Some(version), None).map(HandlerOutput::Ready),
         }
     }
 
-    /// Renders content that may contain the values of secrets.
-    fn render_uncached(self, reading: Option<ServedVersion>) -> Result<Reply> {
+    /// `json` is the encoded content, if it is shared between clients.
+    fn reply(self, version: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
         match self {
-            ConfigRenderer::Plain(show) => show(reading),
-            ConfigRenderer::InJson(show) => show(reading, None),
+            ConfigRenderer::Plain(show) => show(version),
+            ConfigRenderer::InJson(show) => show(version, json),
         }
     }
 }
@@ -97,7 +92,7 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
         if let Some(read) = relayed_read
             && let Some(relayed) = services.relay_config_read(read).await
         {
-            return show.render_uncached(relayed.into_version(key, tag)?);
+            return show.reply(relayed.into_version(key, tag)?, None);
         }
         if is_linearizable {
             services.configs.catch_up().await?;
@@ -174,48 +169,56 @@ fn read_served_version(
     client: GrayMatchProperties,
     key: &ConfigKey,
     tag: Option<&str>,
-) -> Result<Option<ServedVersion>> {
+) -> Result<ConfigRead> {
     let client = Client {
         ip: &client.ip,
         tag: client.tag.as_deref(),
         labels: None,
     };
-    reject_stale_not_found(services, services.configs.read(key, tag, &client))
+    let read = services.configs.read(key, tag, &client);
+    if matches!(read, ConfigRead::Missing) {
+        check_caught_up(services)?;
+    }
+    Ok(read)
 }
 
 /// Reads a config with all its attributes. Must be called on a blocking thread.
 pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
-    reject_stale_not_found(services, services.configs.detail(key)?)
+    let details = services.configs.detail(key)?;
+    if details.is_none() {
+        check_caught_up(services)?;
+    }
+    Ok(details)
 }
 
-/// Rejects a "not found" result if this node has not caught up with the leader, because a client that
-/// receives it deletes its cached config.
-fn reject_stale_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
-    match found {
-        None if !services.cluster.readiness.is_up_to_date() => Err(Error::Unavailable(
-            "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
-             try again later!"
-                .to_owned(),
-        )),
-        found => Ok(found),
+/// Only a node that has caught up with the leader may conclude that a config does not exist, because a client that
+/// receives "not found" deletes its cached config.
+fn check_caught_up(services: &Services) -> Result<()> {
+    if services.cluster.readiness.is_up_to_date() {
+        return Ok(());
     }
+    Err(Error::Unavailable(
+        "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
+         try again later!"
+            .to_owned(),
+    ))
 }
 
 /// Headers and content of a config for HTTP clients.
 pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
-    match reading {
-        ServedVersion::Stable(entry) => {
+    match reading.chosen() {
+        ChosenVersion::Stable(entry) => {
             let headers = config_headers(&entry.attributes, entry.md5_hex, entry.last_modified);
             (headers, entry.content.clone())
         }
-        ServedVersion::Matched(gray) => {
+        ChosenVersion::Matched(gray) => {
             let mut headers = gray_headers(gray);
             if gray.rule.kind == RuleKind::Beta {
                 headers.insert(IS_BETA, HeaderValue::from_static("true"));
             }
             (headers, gray.content.clone())
         }
-        ServedVersion::Tag(gray, tag) => {
+        ChosenVersion::Tag(gray, tag) => {
             let mut headers = gray_headers(gray);
             if let Ok(tag) = HeaderValue::try_from(tag) {
                 headers.insert(TAG, tag);

@@ -24,7 +24,7 @@ use domain::model::{ConfigType, NamespaceId, SecretPins};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 use rnacos_service::api_code;
-use rnacos_service::config::{RawConfigName, ServedVersion};
+use rnacos_service::config::{ChosenVersion, RawConfigName, ServedVersion};
 use rnacos_service::release::gray_base::GrayBase;
 use rnacos_service::search_pattern::SearchPattern;
 
@@ -438,17 +438,17 @@ impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
             let key = &*gray.attributes.encrypted_data_key;
             read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };
-        match reading {
-            ServedVersion::Stable(entry) => {
+        match reading.chosen() {
+            ChosenVersion::Stable(entry) => {
                 let key = &*entry.attributes.encrypted_data_key;
                 let md5 = entry.md5_hex.as_str();
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
-            ServedVersion::Matched(gray) => ConfigQueryJson {
+            ChosenVersion::Matched(gray) => ConfigQueryJson {
                 beta: gray.rule.kind == RuleKind::Beta,
                 ..from_gray(gray)
             },
-            ServedVersion::Tag(gray, tag) => ConfigQueryJson {
+            ChosenVersion::Tag(gray, tag) => ConfigQueryJson {
                 tag: Some(tag),
                 ..from_gray(gray)
             },
