@@ -39,7 +39,7 @@ mod single_instances;
 mod transport;
 mod watch_connection;
 
-use ::http::Method;
+use ::http::{HeaderMap, Method};
 use bytes::Bytes;
 use domain::model::REASON_HEADER;
 use serde_json::Value;
@@ -224,10 +224,20 @@ impl Client {
     }
 
     async fn send_v3_request(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
+        Ok(self
+            .send_v3_request_for_headers(asked)
+            .await?
+            .map(|(_, data)| data))
+    }
+
+    async fn send_v3_request_for_headers(
+        &mut self,
+        asked: ApiRequest<'_>,
+    ) -> Result<Option<(HeaderMap, Value)>> {
         if self.is_v1_only {
             return Ok(None);
         }
-        let response = self.fetch_v3_data(asked).await?;
+        let response = self.fetch_v3_response(asked).await?;
         if response.is_none() && self.supports_v3 {
             let reason = format!(
                 "the server does not support this operation: it has no endpoint {}",
@@ -241,9 +251,15 @@ impl Client {
 
     /// The data of an API v3 response. `None` if the server does not have the route.
     async fn fetch_v3_data(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
+        Ok(self.fetch_v3_response(asked).await?.map(|(_, data)| data))
+    }
+
+    async fn fetch_v3_response(&mut self, asked: ApiRequest<'_>) -> Result<Option<(HeaderMap, Value)>> {
         let response = self.transport.send_api_request(asked).await?;
-        self.parse_v3_data(&response)
-            .map_err(|error| error_responses::explain_oversized_form(error, asked.params))
+        let data = self
+            .parse_v3_data(&response)
+            .map_err(|error| error_responses::explain_oversized_form(error, asked.params))?;
+        Ok(data.map(|data| (response.headers, data)))
     }
 
     /// Posts JSON to an rnacos-specific route.

@@ -6,13 +6,15 @@ use http::Method;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
+use super::transport::ApiRequest;
 use super::{Client, ClientError, FullInstance, Product, ResourceKey, Result, first_field_as_string};
+use domain::api::links::SOURCE_HEADER;
 use domain::model::Md5;
 
 /// A config as an application receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SdkConfigRead {
-    /// The config does not exist.
+    /// The namespace does not have the config. It may inherit one.
     Missing,
     /// This machine receives a gray version of the config, so the stable version is unknown.
     Gray,
@@ -80,10 +82,16 @@ impl Client {
                 SdkConfigRead::Content([md5, Md5::from_hex(named).unwrap_or(md5)])
             }
         };
-        if let Some(found) = self
-            .request_v3(Method::GET, "/v3/client/cs/config", &v3_config_params(key))
-            .await?
-        {
+        let request = ApiRequest {
+            method: &Method::GET,
+            path: "/v3/client/cs/config",
+            params: &v3_config_params(key),
+            headers: &[],
+        };
+        if let Some((headers, found)) = self.send_v3_request_for_headers(request).await? {
+            if headers.contains_key(SOURCE_HEADER) {
+                return Ok(SdkConfigRead::Missing);
+            }
             let content = first_field_as_string(&found, &["content"]);
             let md5 = first_field_as_string(&found, &["md5"]);
             return Ok(of(

@@ -43,7 +43,7 @@ mod udp;
 mod unknown_services;
 mod watch;
 
-pub use config::{ConfigPush, TooManyWatches};
+pub use config::{ConfigListener, ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
 pub use dirty_set::{DirtyItems, DirtySet, ItemSelection};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};

@@ -42,6 +42,9 @@ pub enum RelayedConfig {
         is_beta: bool,
         /// The tag of a tag version.
         tag: Option<String>,
+        /// The namespace from which the version is inherited.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
     },
     /// The config does not exist.
     Missing,
@@ -66,6 +69,7 @@ impl RelayedConfig {
             encrypted_data_key,
             modified_ms,
             is_beta,
+            source,
             ..
         } = self
         else {
@@ -77,8 +81,12 @@ impl RelayedConfig {
             encrypted_data_key: encrypted_data_key.into(),
             ..Attributes::default()
         };
+        let source = source.map(|source| NamespaceId::new(&source));
         let entry = Entry {
-            key,
+            key: source
+                .as_ref()
+                .map(|source| key.in_namespace(source))
+                .unwrap_or(key),
             id: ConfigId::default(),
             content: content.into(),
             md5,
@@ -96,7 +104,7 @@ impl RelayedConfig {
             // HTTP responses do not distinguish other gray versions from the stable one.
             None => ChosenVersion::Stable(Arc::new(entry)),
         };
-        Ok(Some(ServedVersion::from_peer(chosen)))
+        Ok(Some(ServedVersion::from_peer(chosen, source.is_some())))
     }
 
     fn denial(&self) -> Option<AccessDenied> {
@@ -259,6 +267,7 @@ impl Services {
             kind: attributes.kind.as_str().to_owned(),
             encrypted_data_key: attributes.encrypted_data_key.to_string(),
             modified_ms,
+            source: version.source().map(str::to_owned),
             is_beta: rule.is_some_and(|rule| rule.kind == RuleKind::Beta),
             tag: rule
                 .filter(|rule| rule.kind == RuleKind::Tag)

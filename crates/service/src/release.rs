@@ -15,6 +15,7 @@
 mod edit_base;
 pub mod gray_base;
 mod gray_checks;
+mod inheritance;
 mod model;
 mod push;
 mod rotation;
@@ -120,6 +121,11 @@ impl Releases {
         if self.may_involve_secrets(&release) {
             self.pin_secrets(caller, &mut release, &mut result.warnings)
                 .await?;
+        }
+        if self.state.has_used_links() {
+            result
+                .warnings
+                .extend(self.inheritance_warnings(caller, &release));
         }
         // Syntax errors are not stored, because the review of a proposal finds them itself.
         let author_warnings = result.warnings.clone();

@@ -185,11 +185,17 @@ impl SecretResolver {
             .ok_or_else(|| undecryptable_error(id, value))
     }
 
-    /// Whether clients may have received resolved content from this namespace. They can still have it after the config
-    /// has changed, so neither their content nor their MD5s may be shown.
+    /// Whether the clients of this namespace may have received resolved content, from it or from an ancestor. They can
+    /// still have it after the config has changed or the link has ended, so neither their content nor their MD5s may be
+    /// shown.
     pub fn protects_namespace(&self, namespace: &NamespaceId) -> bool {
-        self.state.secrets().in_namespace(namespace).next().is_some()
-            || self.cache.lock().namespaces.contains(namespace)
+        let secrets = self.state.secrets();
+        let has_served_secrets = |id: &NamespaceId| {
+            secrets.in_namespace(id).next().is_some() || self.cache.lock().namespaces.contains(id)
+        };
+        let links = self.state.namespace_links();
+        let mut ancestors = links.current_and_former_ancestors(namespace.as_str());
+        has_served_secrets(namespace) || ancestors.any(has_served_secrets)
     }
 }
 

@@ -115,7 +115,7 @@ impl Observers {
             version_catalogs: Arc::new(version_catalogs),
             resources: Arc::new(resources),
             checks,
-            config_push: ConfigPush::new(Arc::clone(capacity)),
+            config_push: ConfigPush::with_state(Arc::clone(capacity), Arc::clone(reader)),
             capacity: Arc::clone(capacity),
             reader: Arc::clone(reader),
             feature_level: watch::Sender::new(reader.feature_level()),

@@ -49,6 +49,9 @@ pub struct ListeningClient {
     pub ip: String,
     /// ID of the gRPC connection; empty for a long poll.
     pub id: String,
+    /// The namespace of the client, if it inherits the config. Omitted otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespace_id: Option<String>,
     /// MD5 of the version that the client has; empty if it has none.
     pub md5: String,
     /// Name of the gray version that the client sees; empty for the stable version.

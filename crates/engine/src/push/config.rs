@@ -1,7 +1,7 @@
 //! Notifies clients of changes of the configs that they listen to.
 
 use std::collections::hash_map::Entry as MapEntry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::MutexGuard;
@@ -11,16 +11,17 @@ use tokio::time::Instant;
 use super::config_watcher::ConfigWatcher;
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Slot, WatchIndex};
-use super::new_clients::{ClientWithoutListeners, RecentConfigChanges};
+use super::new_clients::{ClientWithoutListeners, RecentChange, RecentConfigChanges};
 use super::watch::ClientConfigWatches;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::counted_mutex::CountedMutex;
 use crate::metrics::ConfigPushMetrics;
-use domain::config::{ClientConfigVersion, ClientLabels, ConfigVersionMd5s, GrayRule};
+use domain::config::{ClientConfigVersion, ClientLabels, ConfigVersionMd5s};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
-use domain::state::Event;
+use domain::state::{Event, Reader, Receiver};
 
 /// Maximum number of watches added, removed or copied per lock acquisition, which takes about 50 µs. The applier needs
 /// the same lock.
@@ -38,6 +39,8 @@ pub struct TooManyWatches;
 #[derive(Debug, Default)]
 pub struct ConfigPush {
     shared: CountedMutex<ConfigListeners>,
+    /// The state that decides which namespaces receive a config. Without it, no config is inherited.
+    state: Option<Arc<Reader>>,
     /// Wakes the task that notifies listeners.
     changed: Notify,
     /// Sequence number of the latest config change, for clients that have not registered their listeners yet.
@@ -56,11 +59,27 @@ pub(super) struct ConfigListeners {
     /// Recent config changes, for clients that connect shortly afterwards.
     pub(super) recent: RecentConfigChanges,
     /// Watched configs that have changed and whose clients have not been notified yet. There is at most one entry
-    /// for each watched config.
+    /// for each config that is watched or belongs to a parent namespace.
     due: HashMap<ConfigKey, PendingConfigChange>,
+    /// The namespaces whose ancestors have changed, and whose clients have not been notified yet.
+    relinked: HashSet<NamespaceId>,
     /// Set if a snapshot has replaced the state machine, so that every client has to compare the MD5s of all its
     /// configs.
     reloaded: Option<Instant>,
+}
+
+/// A client that listens to a stored config, in its namespace or in one that inherits it.
+#[derive(Debug)]
+pub struct ConfigListener {
+    /// The client.
+    pub watcher: Arc<ConfigWatcher>,
+    /// The key that the client listens to.
+    pub key: ConfigKey,
+    /// The version in its last listen request.
+    pub reported: ClientConfigVersion,
+    /// The version that it has: the one that it has fetched since, or else the reported one.
+    pub seen: ClientConfigVersion,
+    slot: Slot,
 }
 
 /// The changes of a config since the push task last processed it.
@@ -97,26 +116,44 @@ impl PendingConfigChange {
 impl ConfigPush {
     /// Creates the config notifier, without watches. Listeners that exceed the capacity are rejected
     /// ([`WatchIndex::has_capacity`]).
+    pub fn with_state(capacity: Arc<Capacity>, state: Arc<Reader>) -> Arc<ConfigPush> {
+        ConfigPush::create(capacity, Some(state))
+    }
+
+    /// Like [`ConfigPush::with_state`], for namespaces that have no parents.
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
-        let push = ConfigPush::default();
+        ConfigPush::create(capacity, None)
+    }
+
+    fn create(capacity: Arc<Capacity>, state: Option<Arc<Reader>>) -> Arc<ConfigPush> {
+        let push = ConfigPush {
+            state,
+            ..ConfigPush::default()
+        };
         push.lock().listeners = WatchIndex::new(capacity);
         Arc::new(push)
     }
 
     /// Records config changes. Called on the applier's thread, in log order, after readers can see the changes.
-    /// Takes a short lock and never waits.
+    /// Takes a short lock and never waits. The push task later finds the children that receive a change.
     pub fn on_change(&self, events: Vec<Event>) {
         let now = clock::now();
+        let links = self.state_with_links().map(Reader::namespace_links);
+        let is_shared = |key: &ConfigKey| {
+            links
+                .as_ref()
+                .is_some_and(|links| links.has_children(key.namespace()))
+        };
         let mut shared = self.lock();
         for event in events {
             self.record_creation_or_deletion(&event);
             if let Event::ConfigChanged { key, .. } = &event {
-                shared.recent.record(key.clone(), now);
+                shared.recent.record(RecentChange::Config(key.clone()), now);
             }
             match event {
                 Event::ConfigChanged {
                     key, before, after, ..
-                } if shared.listeners.is_watched(&key) => match shared.due.entry(key) {
+                } if shared.listeners.is_watched(&key) || is_shared(&key) => match shared.due.entry(key) {
                     MapEntry::Vacant(entry) => {
                         entry.insert(PendingConfigChange {
                             since: now,
@@ -125,12 +162,17 @@ impl ConfigPush {
                     }
                     MapEntry::Occupied(mut entry) => entry.get_mut().single_change = None,
                 },
+                Event::LinkChanged { namespaces, .. } => {
+                    if let Some(child) = namespaces.first() {
+                        shared.recent.record(RecentChange::Link(child.clone()), now);
+                    }
+                    shared.relinked.extend(namespaces);
+                }
                 Event::Reloaded { .. } => {
                     shared.reloaded.get_or_insert(now);
                 }
                 Event::ConfigChanged { .. }
                 | Event::NamespaceChanged { .. }
-                | Event::LinkChanged { .. }
                 | Event::NamingChanged { .. }
                 | Event::NamingSwitched { .. }
                 | Event::AccessChanged { .. }
@@ -141,11 +183,25 @@ impl ConfigPush {
             }
         }
         let anything = !shared.due.is_empty()
+            || !shared.relinked.is_empty()
             || shared.reloaded.is_some()
             || self.last_change_sequence.receiver_count() > 0;
         drop(shared);
         if anything {
             self.changed.notify_one();
+        }
+    }
+
+    /// The state, if any config may be inherited.
+    pub(super) fn state_with_links(&self) -> Option<&Reader> {
+        self.state.as_deref().filter(|state| state.has_used_links())
+    }
+
+    /// The namespaces whose clients get a stored config.
+    fn receivers(&self, key: &ConfigKey) -> Vec<Receiver> {
+        match self.state_with_links() {
+            Some(state) => state.config_receivers(key).receivers,
+            None => vec![Receiver::own(key)],
         }
     }
 
@@ -178,10 +234,16 @@ impl ConfigPush {
     }
 
     async fn dispatch_changes(&self) {
-        let (due, reloaded, noted) = {
+        let (due, relinked, reloaded, noted) = {
             let mut shared = self.lock();
             let due = std::mem::take(&mut shared.due);
-            (due, shared.reloaded.take(), shared.recent.last_sequence())
+            let relinked = std::mem::take(&mut shared.relinked);
+            (
+                due,
+                relinked,
+                shared.reloaded.take(),
+                shared.recent.last_sequence(),
+            )
         };
         let mut marked = 0;
         if let Some(since) = reloaded {
@@ -196,7 +258,16 @@ impl ConfigPush {
             }
         }
         for (key, change) in due {
-            self.notify_watchers(&key, &change, &mut marked).await;
+            for receiver in self.receivers(&key) {
+                if receiver.is_inherited && injected_bugs::is_enabled(ServerBug::ChildListenersNotNotified) {
+                    continue;
+                }
+                self.notify_watchers(&receiver, &change, &mut marked).await;
+                yield_periodically(&mut marked).await;
+            }
+        }
+        if !relinked.is_empty() {
+            self.notify_relinked(&relinked, &mut marked).await;
         }
         self.last_change_sequence.send_if_modified(|last| {
             let is_news = *last != noted;
@@ -205,27 +276,50 @@ impl ConfigPush {
         });
     }
 
+    /// Flags the configs that clients watch in these namespaces as changed, except for those that the namespaces store.
+    async fn notify_relinked(&self, namespaces: &HashSet<NamespaceId>, marked: &mut usize) {
+        let ids: HashSet<&str> = namespaces.iter().map(NamespaceId::as_str).collect();
+        let mut keys: Vec<ConfigKey> = {
+            let shared = self.lock();
+            let watched = shared.listeners.watched_names();
+            watched
+                .filter(|key| ids.contains(key.namespace()))
+                .cloned()
+                .collect()
+        };
+        keys.retain(|key| self.state.as_ref().is_none_or(|state| state.get(key).is_none()));
+
+        let change = PendingConfigChange {
+            since: clock::now(),
+            single_change: None,
+        };
+        for key in keys {
+            self.notify_watchers(&Receiver::own(&key), &change, marked).await;
+        }
+    }
+
     /// Flags a config as changed for all clients that watch it and are affected by the change.
     ///
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
     /// visited. A new watch was added after the change, so its client sees the change when it compares MD5s.
-    async fn notify_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
+    async fn notify_watchers(&self, receiver: &Receiver, change: &PendingConfigChange, marked: &mut usize) {
         let mut below = usize::MAX;
         while below > 0 {
             // Under the lock only pointers are copied, because waking a task takes far longer.
             let step: Vec<_> = {
                 let shared = self.lock();
-                let (watches, next) = shared
-                    .listeners
-                    .watches_before_position(key, below, WATCHES_PER_LOCK);
+                let (watches, next) =
+                    shared
+                        .listeners
+                        .watches_before_position(&receiver.key, below, WATCHES_PER_LOCK);
                 below = next;
                 watches
                     .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
                     .collect()
             };
             for (watcher, slot) in step {
-                if change.affects_watcher(&watcher) {
+                if change.affects_watcher(&watcher) && serves(receiver, &watcher) {
                     watcher.mark_changed(slot, change.since);
                 }
                 yield_periodically(marked).await;
@@ -289,36 +383,22 @@ impl ConfigPush {
         Ok(watch)
     }
 
-    /// Addresses of the clients that listen to a config, each with the config MD5 that it has.
-    pub fn listener_addresses(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
-        let shared = self.lock();
-        let found = shared.listeners.watches_of_key(key);
-        found
-            .map(|(watcher, _, seen)| (watcher.ip().to_owned(), *seen))
-            .collect()
-    }
-
-    /// The clients that listen to a config, each with the config MD5 that it has.
-    pub fn listening_clients(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
-        let shared = self.lock();
-        let found = shared.listeners.watches_of_key(key);
-        found
-            .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.effective_version(slot, *seen)))
-            .collect()
-    }
-
-    /// Number of clients that listen to a config, and the addresses of those that match a gray rule.
-    pub fn listeners_matching_gray_rule(&self, key: &ConfigKey, rule: &GrayRule) -> (usize, Vec<String>) {
-        let shared = self.lock();
-        let mut all = 0;
-        let mut matching = Vec::new();
-        for (watcher, ..) in shared.listeners.watches_of_key(key) {
-            all += 1;
-            if watcher.with_client_properties(|client| rule.matches(client)) {
-                matching.push(watcher.ip().to_owned());
-            }
+    /// The clients that listen to a config in its namespace, and those of the descendants that are served by it.
+    pub fn listening_clients(&self, key: &ConfigKey) -> Vec<ConfigListener> {
+        let mut listeners = Vec::new();
+        for receiver in self.receivers(key) {
+            let shared = self.lock();
+            let watches = shared.listeners.watches_of_key(&receiver.key);
+            let served = watches.filter(|(watcher, ..)| serves(&receiver, watcher));
+            listeners.extend(served.map(|(watcher, slot, reported)| ConfigListener {
+                watcher: Arc::clone(watcher),
+                key: receiver.key.clone(),
+                reported: *reported,
+                seen: watcher.effective_version(slot, *reported),
+                slot,
+            }));
         }
-        (all, matching)
+        listeners
     }
 
     /// The configs that clients at an address listen to, each with the MD5 that the client has.
@@ -355,24 +435,13 @@ impl ConfigPush {
             .collect()
     }
 
-    /// Notifies the listeners of a config again. `is_wanted` selects them by client and by the version that the client
-    /// has. Returns the number of notified clients.
-    pub fn renotify_listeners(
-        &self,
-        key: &ConfigKey,
-        is_wanted: impl Fn(&ConfigWatcher, ClientConfigVersion) -> bool,
-    ) -> usize {
+    /// Notifies the listeners of a config again that `is_wanted` selects. Returns their number.
+    pub fn renotify_listeners(&self, key: &ConfigKey, is_wanted: impl Fn(&ConfigListener) -> bool) -> usize {
         let now = clock::now();
-        let late: Vec<_> = {
-            let shared = self.lock();
-            let watches = shared.listeners.watches_of_key(key);
-            watches
-                .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.effective_version(*slot, **seen)))
-                .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
-                .collect()
-        };
-        for (watcher, slot) in &late {
-            watcher.mark_changed(*slot, now);
+        let mut late = self.listening_clients(key);
+        late.retain(is_wanted);
+        for listener in &late {
+            listener.watcher.mark_changed(listener.slot, now);
         }
         late.len()
     }
@@ -401,6 +470,11 @@ impl ConfigPush {
     pub fn lock_acquisitions(&self) -> u64 {
         self.shared.acquisitions()
     }
+}
+
+/// Whether a client of the receiving namespace is served by the stored config.
+fn serves(receiver: &Receiver, watcher: &ConfigWatcher) -> bool {
+    !receiver.is_inherited || watcher.with_client_properties(|client| receiver.serves(client))
 }
 
 /// Yields to other tasks after every [`WATCHERS_NOTIFIED_PER_YIELD`] calls.
@@ -571,11 +645,14 @@ mod tests {
         let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Absent];
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
         let _second = watch_configs(&push, "10.0.0.2", &["b"]);
-        assert_eq!(
-            push.listener_addresses(&config_key("a")),
-            BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])
+        let listeners = push.listening_clients(&config_key("a"));
+        let found = Vec::from_iter(
+            listeners
+                .iter()
+                .map(|listener| (listener.watcher.ip(), listener.seen)),
         );
-        assert_eq!(push.listener_addresses(&config_key("b")).len(), 2);
+        assert_eq!(found, [("10.0.0.1", ClientConfigVersion::Md5(md5))]);
+        assert_eq!(push.listening_clients(&config_key("b")).len(), 2);
         assert_eq!(
             push.configs_by_address("10.0.0.1"),
             BTreeMap::from([

@@ -242,6 +242,11 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         self.by_name.contains_key(name)
     }
 
+    /// All configs or services that are watched.
+    pub fn watched_names(&self) -> impl Iterator<Item = &K> {
+        self.by_name.keys()
+    }
+
     /// All watches of a config or service, each with its watcher and data.
     pub fn watches_of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);

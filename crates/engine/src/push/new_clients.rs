@@ -1,5 +1,5 @@
 //! Notifies clients that have connected but not yet registered their listeners. Until they do, they are notified of
-//! every config in their namespace that changes or has changed shortly before.
+//! every config that their namespace has or inherits, and that changes or has changed shortly before.
 //!
 //! This is needed for the Rust SDK (0.8.3): after a lost connection it sends its list of configs only with its next MD5
 //! comparison, a minute later. The node that knew the list may be down. The SDK ignores notifications for configs that
@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::config::ConfigPush;
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::{ConfigKey, NamespaceId};
+use domain::state::Reader;
 
 /// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
 /// next MD5 comparison.
@@ -24,20 +25,29 @@ const RECENT_CHANGES_MAX: usize = 1_024;
 /// disconnected when their node fails.
 const LOOKBACK_WINDOW: Duration = Duration::from_secs(60);
 
+/// A change that may affect the configs of a client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RecentChange {
+    /// This stored config has changed.
+    Config(ConfigKey),
+    /// The link of this namespace to its parent has changed.
+    Link(NamespaceId),
+}
+
 /// The most recently changed configs, in order. Does not read the clock.
 #[derive(Debug, Default)]
 pub(super) struct RecentConfigChanges {
-    changes: VecDeque<(Instant, ConfigKey)>,
+    changes: VecDeque<(Instant, RecentChange)>,
     /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
     total_recorded: u64,
 }
 
 impl RecentConfigChanges {
-    pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
+    pub(super) fn record(&mut self, change: RecentChange, now: Instant) {
         if self.changes.len() >= RECENT_CHANGES_MAX {
             self.changes.pop_front();
         }
-        self.changes.push_back((now, key));
+        self.changes.push_back((now, change));
         self.total_recorded += 1;
     }
 
@@ -52,12 +62,12 @@ impl RecentConfigChanges {
         &self,
         number: u64,
         since: Option<Instant>,
-    ) -> impl Iterator<Item = &ConfigKey> {
+    ) -> impl Iterator<Item = &RecentChange> {
         let count = usize::try_from(self.total_recorded.saturating_sub(number)).unwrap_or(usize::MAX);
         let newest = self.changes.iter().rev().take(count);
         newest
             .take_while(move |(at, _)| since.is_none_or(|since| *at >= since))
-            .map(|(_, key)| key)
+            .map(|(_, change)| change)
     }
 }
 
@@ -108,21 +118,60 @@ impl ClientWithoutListeners {
         }
     }
 
+    /// The changed configs, with their keys in the client's namespace.
     fn take_changes(&mut self) -> Vec<ConfigKey> {
+        let state = self.push.state_with_links();
+        let links = state.map(Reader::namespace_links);
+        let mut chain = vec![self.namespace.as_str()];
+        if let Some(links) = &links {
+            chain.extend(links.ancestors(self.namespace.as_str()).map(NamespaceId::as_str));
+        }
+
+        let mut keys = Vec::new();
+        let mut is_relinked = false;
         let shared = self.push.lock();
-        let changes = shared
+        for change in shared
             .recent
-            .changes_after_sequence(self.processed_sequence, self.since.take());
-        let mut changes: Vec<_> = changes
-            .filter(|key| key.namespace() == self.namespace.as_str())
-            .cloned()
-            .collect();
+            .changes_after_sequence(self.processed_sequence, self.since.take())
+        {
+            match change {
+                RecentChange::Config(key) if chain.contains(&key.namespace()) => keys.push(key.clone()),
+                RecentChange::Config(_) => {}
+                RecentChange::Link(namespace) => is_relinked |= chain.contains(&namespace.as_str()),
+            }
+        }
         self.processed_sequence = shared.recent.last_sequence();
         drop(shared);
-        changes.sort_unstable();
-        changes.dedup();
-        changes
+
+        if let Some(state) = state {
+            if is_relinked {
+                keys.extend(keys_of_ancestors(state, &self.namespace));
+            }
+            keys = Vec::from_iter(
+                keys.iter()
+                    .filter_map(|key| state.key_in_receiver(key, &self.namespace)),
+            );
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        keys
     }
+}
+
+/// The configs that a namespace may have gained or lost through a change of a link, up to [`RECENT_CHANGES_MAX`].
+fn keys_of_ancestors(state: &Reader, namespace: &NamespaceId) -> Vec<ConfigKey> {
+    let mut keys = Vec::new();
+    for ancestor in state
+        .namespace_links()
+        .current_and_former_ancestors(namespace.as_str())
+    {
+        state.for_each_key(ancestor, |key| {
+            if keys.len() < RECENT_CHANGES_MAX {
+                keys.push(key.clone());
+            }
+        });
+    }
+    keys
 }
 
 #[cfg(test)]
@@ -206,7 +255,9 @@ mod tests {
         );
         assert_eq!(push.lock().recent.changes.len(), RECENT_CHANGES_MAX);
         let now = clock::now();
-        push.lock().recent.record(config_key("dev", "x"), now);
+        push.lock()
+            .recent
+            .record(RecentChange::Config(config_key("dev", "x")), now);
         assert_eq!(
             push.lock().recent.changes_after_sequence(0, Some(now)).count(),
             RECENT_CHANGES_MAX,

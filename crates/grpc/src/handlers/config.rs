@@ -59,9 +59,6 @@ fn query_config(call: Call) -> BoxFuture<'static, EncodedResponse> {
         }
         let without_config = match local {
             Ok(Some(reading)) => return response_with_content(&call, &reading, &request).await,
-            // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
-            // response.
-            Ok(None) if !call.is_node_caught_up() => Err(Failure::starting()),
             Ok(None) => Ok(not_found_response()),
             Err(failure) => Err(failure),
         };
@@ -127,6 +124,10 @@ async fn read_config(
     // counting as already read.
     let reports_late = listen::record_read(call, &key);
     let read = services.configs.read(&key, tag, &gray_match_properties(call));
+    // A client that gets "not found" deletes its cached config, and one that gets the parent's replaces it.
+    if read.relies_on_absence() && !call.is_node_caught_up() {
+        return Err(Failure::starting());
+    }
     let reading = match read {
         ConfigRead::Missing => None,
         ConfigRead::Ready(version) => Some(version),

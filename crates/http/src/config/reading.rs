@@ -13,6 +13,7 @@ use crate::read_consistency::requested_consistency;
 use crate::reply::{Reply, TEXT_PLAIN_UTF8, disable_caching};
 use crate::request::Request;
 use crate::routes::Call;
+use domain::api::links::SOURCE_HEADER;
 use domain::config::{Client, ClientLabels, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
@@ -27,6 +28,7 @@ const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
 const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
 const ENCRYPTED_DATA_KEY: HeaderName = HeaderName::from_static("encrypted-data-key");
 const IS_BETA: HeaderName = HeaderName::from_static("isbeta");
+const SOURCE: HeaderName = HeaderName::from_static(SOURCE_HEADER);
 const TAG: HeaderName = HeaderName::from_static("tag");
 
 /// How an API version renders a config or its absence.
@@ -64,10 +66,16 @@ impl ConfigRenderer {
 
     /// `json` is the encoded content, if it is shared between clients.
     fn reply(self, version: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
-        match self {
-            ConfigRenderer::Plain(show) => show(version),
-            ConfigRenderer::InJson(show) => show(version, json),
+        let source = version.as_ref().and_then(ServedVersion::source);
+        let source = source.and_then(|namespace| HeaderValue::from_str(namespace).ok());
+        let mut reply = match self {
+            ConfigRenderer::Plain(show) => show(version)?,
+            ConfigRenderer::InJson(show) => show(version, json)?,
+        };
+        if let Some(source) = source {
+            reply.headers_mut().insert(SOURCE, source);
         }
+        Ok(reply)
     }
 }
 
@@ -176,7 +184,7 @@ fn read_served_version(
         labels: None,
     };
     let read = services.configs.read(key, tag, &client);
-    if matches!(read, ConfigRead::Missing) {
+    if read.relies_on_absence() {
         check_caught_up(services)?;
     }
     Ok(read)
@@ -192,7 +200,7 @@ pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Resul
 }
 
 /// Only a node that has caught up with the leader may conclude that a config does not exist, because a client that
-/// receives "not found" deletes its cached config.
+/// receives "not found" deletes its cached config, and one that receives the parent's config replaces it.
 fn check_caught_up(services: &Services) -> Result<()> {
     if services.cluster.readiness.is_up_to_date() {
         return Ok(());

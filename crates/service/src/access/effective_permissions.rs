@@ -3,9 +3,10 @@
 use serde::Serialize;
 
 use super::{Access, Identity};
-use domain::access::{Action, Resource, token_name_of};
+use domain::access::{Action, Kind, Resource, token_name_of};
 pub use domain::api::access::PermissionRule;
 use domain::api::access::{CallerJson, CallerKind};
+use domain::model::NamespaceId;
 
 /// Permissions of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
@@ -23,9 +24,24 @@ pub struct EffectivePermissions {
     pub roles: Vec<String>,
     /// The permissions of these roles.
     pub permissions: Vec<PermissionRule>,
+    /// The children in which the user may read something. That includes what they inherit under the same names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inherited: Vec<InheritedAccess>,
     /// The access decision for the resource in the request, if the request names one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decision: Option<AccessDecision>,
+}
+
+/// The namespaces from which a user can read through a child, without any permission in them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct InheritedAccess {
+    /// ID of the child.
+    pub namespace_id: String,
+    /// The ancestors whose configs the user can read, unless they use secrets.
+    pub configs_from: Vec<String>,
+    /// The ancestors whose services the user can read.
+    pub services_from: Vec<String>,
 }
 
 /// Whether a resource may be read and written.
@@ -53,6 +69,29 @@ impl Access {
         rules.collect()
     }
 
+    fn inherited_access(&self, who: &Identity) -> Vec<InheritedAccess> {
+        let directory = self.user_directory();
+        let links = self.state.namespace_links();
+        let describe = |child: &str| {
+            let may_read = |kind| {
+                directory
+                    .visibility_filter(who.roles(&directory), kind, Some(child))
+                    .is_some()
+            };
+            let configs_from = links.ancestors(child).filter(|_| may_read(Kind::Config));
+            let services_from = links.service_ancestors(child).filter(|_| may_read(Kind::Naming));
+            InheritedAccess {
+                namespace_id: child.to_owned(),
+                configs_from: configs_from.map(NamespaceId::to_string).collect(),
+                services_from: services_from.map(NamespaceId::to_string).collect(),
+            }
+        };
+
+        let mut children = Vec::from_iter(links.child_ids().map(describe));
+        children.retain(|child| !child.configs_from.is_empty() || !child.services_from.is_empty());
+        children
+    }
+
     /// Permissions of a user, and whether they allow access to `resource`.
     pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
         let directory = self.user_directory();
@@ -77,6 +116,7 @@ impl Access {
             is_inactive,
             is_administrator: !is_inactive && directory.is_administrator(user),
             permissions: self.permission_rules(&identity),
+            inherited: self.inherited_access(&identity),
             decision: resource.map(|resource| AccessDecision {
                 resource: resource.to_string(),
                 read: by(resource, Action::Read, "r"),

@@ -111,17 +111,25 @@ impl ConfigListenerReports {
             .resolver
             .displayed_listeners(key)
             .into_iter()
-            .map(|(watcher, seen)| {
+            .map(|listener| {
+                let watcher = &listener.watcher;
+                let seen = listener.seen;
                 let gray = watcher.with_client_properties(|client| grays.select_for_client(client).cloned());
                 let gray_name = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
-                let wanted = newest.get(&gray_name).and_then(|md5| Md5::from_hex(md5));
+                let own = newest.get(&gray_name).and_then(|md5| Md5::from_hex(md5));
+                let wanted = own.or_else(|| {
+                    let inherited = watcher
+                        .with_client_properties(|client| self.state.select_inherited_version(key, client));
+                    inherited.map(|version| version.md5())
+                });
                 ListeningClient {
                     is_current: seen.is_up_to_date(wanted),
                     ip: watcher.ip().to_owned(),
                     id: watcher.id().to_owned(),
                     md5: seen.md5_string(),
                     is_stable_only: watcher.with_client_properties(|client| client.reads_only_stable()),
-                    is_suspended: self.resolver.is_suspended(key, &watcher),
+                    is_suspended: self.resolver.is_suspended(&listener),
+                    namespace_id: (listener.key != *key).then(|| listener.key.namespace().to_owned()),
                     user: watcher.user(),
                     gray_name,
                     ..ListeningClient::default()

@@ -176,8 +176,8 @@ impl ConfigListenerReports {
     pub(crate) fn local_gray_candidates(&self, key: &ConfigKey, name: &str) -> Vec<String> {
         let grays = self.state.gray_versions(key);
         let mut listeners = self.push.listening_clients(key);
-        listeners.retain(|(watcher, _)| {
-            watcher.with_client_properties(|client| {
+        listeners.retain(|listener| {
+            listener.watcher.with_client_properties(|client| {
                 !client.reads_only_stable()
                     && grays
                         .select_for_client(client)
@@ -186,7 +186,7 @@ impl ConfigListenerReports {
         });
         listeners
             .iter()
-            .map(|(watcher, _)| canonical(watcher.ip()))
+            .map(|listener| canonical(listener.watcher.ip()))
             .collect()
     }
 

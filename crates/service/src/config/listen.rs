@@ -169,9 +169,11 @@ impl Configs {
                 let deadline = clock::now() + hold;
                 let keys = listen.entries.iter().map(|entry| &entry.key);
                 let checked: Vec<_> = if self.state.has_secrets() {
-                    keys.filter(|key| self.state.all_versions(key).uses_secrets())
-                        .cloned()
-                        .collect()
+                    let uses_secrets = |key: &&ConfigKey| {
+                        let versions = self.state.readable_versions(key);
+                        versions.iter().any(|version| !version.pins().is_empty())
+                    };
+                    keys.filter(uses_secrets).cloned().collect()
                 } else {
                     Vec::new()
                 };

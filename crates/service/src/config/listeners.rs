@@ -43,12 +43,9 @@ pub struct ConfigListenerReports {
 impl ConfigListenerReports {
     /// Clients of this node that listen to a config: their addresses and the versions that they have.
     pub fn local_listeners(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
-        if !self.resolver.protects_namespace(&key.namespace_id()) {
-            return self.push.listener_addresses(key);
-        }
         let listeners = self.resolver.displayed_listeners(key).into_iter();
         listeners
-            .map(|(watcher, seen)| (watcher.ip().to_owned(), seen))
+            .map(|listener| (listener.watcher.ip().to_owned(), listener.reported))
             .collect()
     }
 
@@ -58,8 +55,9 @@ impl ConfigListenerReports {
         for (key, seen) in &mut configs {
             if self.resolver.protects_namespace(&key.namespace_id()) {
                 let mut listeners = self.resolver.displayed_listeners(key).into_iter();
-                let own = listeners.find(|(watcher, _)| address::same_host(watcher.ip(), ip));
-                *seen = own.map_or(ClientConfigVersion::Other, |(_, seen)| seen);
+                let own = listeners
+                    .find(|listener| listener.key == *key && address::same_host(listener.watcher.ip(), ip));
+                *seen = own.map_or(ClientConfigVersion::Other, |listener| listener.seen);
             }
         }
         configs

@@ -151,9 +151,14 @@ impl ConfigListenerReports {
             priority: LABEL_PRIORITY,
         };
         rule.check().map_err(crate::release::gray_rejection_error)?;
-        let (listening, addresses) = self.push.listeners_matching_gray_rule(key, &rule);
+
+        let listeners = self.push.listening_clients(key);
+        let watchers = listeners.iter().map(|listener| &listener.watcher);
+        let matching =
+            watchers.filter(|watcher| watcher.with_client_properties(|client| rule.matches(client)));
+        let addresses = Vec::from_iter(matching.map(|watcher| watcher.ip().to_owned()));
         Ok(GrayRuleMatches {
-            listening,
+            listening: listeners.len(),
             reached: addresses.len(),
             addresses: addresses.into_iter().take(GRAY_MATCH_ADDRESSES_MAX).collect(),
         })

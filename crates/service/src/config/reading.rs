@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::Configs;
 use crate::base::caller::Identity;
 use domain::config::{Client, Entry, GrayVersion, SelectedVersion, VersionSelector};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::{ConfigKey, Md5};
 use engine::error::Result;
 
@@ -29,6 +30,8 @@ pub enum ConfigRead {
 pub struct ServedVersion {
     chosen: ChosenVersion,
     may_contain_secrets: bool,
+    /// Whether an ancestor of the requested namespace stores the version.
+    is_inherited: bool,
 }
 
 /// A version whose content cannot be read until [`Configs::resolve_secrets`] has replaced its references to secrets.
@@ -58,6 +61,7 @@ impl Configs {
         };
         let version = ServedVersion {
             may_contain_secrets: !attributes.secret_versions.is_empty(),
+            is_inherited: chosen.key() != key,
             chosen,
         };
 
@@ -76,7 +80,7 @@ impl Configs {
     ) -> Option<ChosenVersion> {
         if let Some(tag) = tag.filter(|tag| !tag.trim().is_empty()) {
             let selector = VersionSelector::tag(tag);
-            let gray = self.state.gray_version(key, selector.gray_name())?;
+            let gray = self.state.select_gray_version(key, selector.gray_name())?;
             return Some(ChosenVersion::Tag(gray, tag.to_owned()));
         }
         Some(match self.state.select_config_version(key, client)? {
@@ -118,12 +122,26 @@ impl Configs {
     }
 }
 
+impl ConfigRead {
+    /// Whether the result depends on the requested namespace not having the config. A node that has not caught up must
+    /// not serve such a result: it may be missing the config, or the override of an inherited one.
+    pub fn relies_on_absence(&self) -> bool {
+        match self {
+            ConfigRead::Missing => true,
+            ConfigRead::Ready(version) | ConfigRead::Unresolved(UnresolvedVersion(version)) => {
+                version.is_inherited && !injected_bugs::is_enabled(ServerBug::StaleNodeInherits)
+            }
+        }
+    }
+}
+
 impl ServedVersion {
     /// Wraps a version that a peer has served, with the values of any secrets.
-    pub(crate) fn from_peer(chosen: ChosenVersion) -> ServedVersion {
+    pub(crate) fn from_peer(chosen: ChosenVersion, is_inherited: bool) -> ServedVersion {
         ServedVersion {
             chosen,
             may_contain_secrets: true,
+            is_inherited,
         }
     }
 
@@ -135,6 +153,11 @@ impl ServedVersion {
     /// Namespace, group and Data ID of the stored config.
     pub fn key(&self) -> &ConfigKey {
         self.chosen.key()
+    }
+
+    /// The namespace from which the version is inherited; `None` if the requested one stores it.
+    pub fn source(&self) -> Option<&str> {
+        self.is_inherited.then(|| self.key().public_namespace())
     }
 
     /// Content of the version.

@@ -15,6 +15,7 @@ use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
 use domain::config::provenance::ChangeSource;
 use domain::config::{Publish, SelectedVersion, VersionSelector};
 use domain::kinds::StoredKind;
+use domain::model::ConfigKey;
 use domain::secret::{
     Escape, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
 };
@@ -41,10 +42,24 @@ impl Releases {
         release.steps.iter().any(|step| match &step.change {
             BatchStepOperation::Publish(publish) => {
                 reference::is_in(&publish.content)
-                    || (has_secrets && self.state.all_versions(&publish.key).uses_secrets())
+                    || (has_secrets
+                        && (self.state.all_versions(&publish.key).uses_secrets()
+                            || !self.sources_with_secrets(&publish.key).is_empty()))
             }
             BatchStepOperation::Remove(_) => false,
         })
+    }
+
+    /// The configs with secrets that applications may have read under this key from another namespace.
+    fn sources_with_secrets(&self, key: &ConfigKey) -> Vec<(ConfigKey, StoredConfigVersions)> {
+        let sources = self.state.current_and_former_source_keys(key).into_iter();
+        let with_versions = sources.map(|source| {
+            let versions = self.state.all_versions(&source);
+            (source, versions)
+        });
+        with_versions
+            .filter(|(_, versions)| versions.uses_secrets())
+            .collect()
     }
 
     /// Selects and validates the secret versions that each publish of the release pins.
@@ -62,7 +77,16 @@ impl Releases {
                     continue;
                 };
                 let stored = self.state.all_versions(&publish.key);
-                let references = release.references.get(&position).copied().unwrap_or_default();
+                let mut references = release.references.get(&position).copied().unwrap_or_default();
+                // The sync copies what another registry has already accepted.
+                let sources = match caller.identity {
+                    Identity::RegistrySync => Vec::new(),
+                    _ => self.sources_with_secrets(&publish.key),
+                };
+                // A first override is a copy of the inherited config, so its references must not become literal text.
+                if references == References::Detect && stored.stable.is_none() && !sources.is_empty() {
+                    references = References::Required;
+                }
                 if references == References::Planned {
                     self.check_pin_requests(caller, publish, &publish.secrets, &stored)
                         .await?;
@@ -75,7 +99,7 @@ impl Releases {
                         .await?;
                 }
                 if references != References::Planned && !publish.is_encrypted_by_client() {
-                    self.check_no_secret_value_in_content(caller, publish, &stored)?;
+                    self.check_no_secret_value_in_content(caller, publish, &stored, &sources)?;
                 }
                 if caller.identity != Identity::RegistrySync && !release.is_rotation {
                     warnings.extend(removed_references_warning(publish, &stored));
@@ -300,63 +324,91 @@ impl Releases {
     }
 
     /// Rejects content that adds the value of one of the config's secrets, as when a program publishes what it has
-    /// read. Only secrets that the caller may read are checked. Otherwise the rejection would confirm a guess.
+    /// read. `sources` are the configs that it may have read instead, in other namespaces.
     fn check_no_secret_value_in_content(
         &self,
         caller: &Caller,
         publish: &Publish,
         stored: &StoredConfigVersions,
+        sources: &[(ConfigKey, StoredConfigVersions)],
     ) -> Result<()> {
-        let versions: Vec<_> = stored.iter().collect();
-        let secrets = self.state.secrets();
-        let pinned = versions.iter().flat_map(|version| version.pins().names());
-        let names: BTreeSet<_> = pinned
-            .chain(publish.secrets.iter().map(|request| request.name.as_str()))
-            .collect();
-        for name in names {
-            let secret_id = SecretId::new(&publish.key.namespace_id(), name);
-            let may_read = SecretAccess(&self.access).may_read(&caller.identity, &secret_id);
-            for version in secrets
-                .get(&secret_id)
-                .filter(|_| may_read)
-                .iter()
-                .flat_map(|secret| &secret.versions)
-            {
-                let is_pinned = versions
-                    .iter()
-                    .any(|config| config.pins().get(name) == Some(version.number));
-                let value = match self.resolver.decrypt(&secret_id, &version.value) {
-                    // The encryption key of an old secret version may have been retired.
-                    Err(_) if !is_pinned => continue,
-                    value => value?,
-                };
-                let adds_secret_value = |escape: Escape| {
-                    let mut escaped_value = Vec::new();
-                    escape.append(&value, &mut escaped_value);
-                    // Compare the number of occurrences outside references, because a weak value such as `postgres` can
-                    // also be a harmless part of the stored content or of a secret's name.
-                    let count_occurrences = |content: &[u8]| {
-                        memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &escaped_value)
-                            .count()
-                    };
-                    let versions_using_secret =
-                        versions.iter().filter(|config| config.pins().get(name).is_some());
-                    count_occurrences(&publish.content)
-                        > versions_using_secret
-                            .map(|config| count_occurrences(config.content()))
-                            .max()
-                            .unwrap_or(0)
-                };
-                if Escape::ALL.into_iter().any(adds_secret_value) {
+        let config = config_display_name(&publish.key);
+        let own: Vec<_> = stored.iter().collect();
+        let requested = publish.secrets.iter().map(|request| request.name.as_str());
+        for name in BTreeSet::from_iter(pinned_names(&own).chain(requested)) {
+            let secret = SecretId::new(&publish.key.namespace_id(), name);
+            if self.adds_secret_value(caller, &publish.content, &secret, &own)? {
+                return Err(Error::Invalid(format!(
+                    "{config}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead"
+                )));
+            }
+        }
+
+        for (source, versions) in sources {
+            let inherited: Vec<_> = versions.iter().collect();
+            for name in BTreeSet::from_iter(pinned_names(&inherited)) {
+                let secret = SecretId::new(&source.namespace_id(), name);
+                if self.adds_secret_value(caller, &publish.content, &secret, &inherited)? {
                     return Err(Error::Invalid(format!(
-                        "{}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead",
-                        config_display_name(&publish.key)
+                        "{config}: the content contains the value of secret {name} of namespace {}; create a secret in \
+                         {}, and refer to it instead",
+                        secret.namespace,
+                        publish.key.namespace()
                     )));
                 }
             }
         }
         Ok(())
     }
+
+    /// Whether the content has a value of a secret more often than the stored `versions` that refer to it. Only a
+    /// secret that the caller may read is checked. Otherwise a rejection would confirm a guess.
+    fn adds_secret_value(
+        &self,
+        caller: &Caller,
+        content: &[u8],
+        secret_id: &SecretId,
+        versions: &[SelectedVersion],
+    ) -> Result<bool> {
+        let secrets = self.state.secrets();
+        let may_read = SecretAccess(&self.access).may_read(&caller.identity, secret_id);
+        let Some(secret) = secrets.get(secret_id).filter(|_| may_read) else {
+            return Ok(false);
+        };
+
+        let name = &secret_id.name;
+        for version in &secret.versions {
+            let is_pinned = versions
+                .iter()
+                .any(|config| config.pins().get(name) == Some(version.number));
+            let value = match self.resolver.decrypt(secret_id, &version.value) {
+                // The encryption key of an old secret version may have been retired.
+                Err(_) if !is_pinned => continue,
+                value => value?,
+            };
+            let adds_escaped_value = |escape: Escape| {
+                let mut escaped_value = Vec::new();
+                escape.append(&value, &mut escaped_value);
+                // Compare the number of occurrences outside references, because a weak value such as `postgres` can
+                // also be a harmless part of the stored content or of a secret's name.
+                let count_occurrences = |content: &[u8]| {
+                    memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &escaped_value).count()
+                };
+                let versions_using_secret =
+                    versions.iter().filter(|config| config.pins().get(name).is_some());
+                let stored_counts = versions_using_secret.map(|config| count_occurrences(config.content()));
+                count_occurrences(content) > stored_counts.max().unwrap_or(0)
+            };
+            if Escape::ALL.into_iter().any(adds_escaped_value) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn pinned_names(versions: &[SelectedVersion]) -> impl Iterator<Item = &str> {
+    versions.iter().flat_map(|version| version.pins().names())
 }
 
 /// Whether the publish may send a secret to listeners that do not get it yet, and so may not have permission to read

@@ -196,17 +196,17 @@ impl SecretResolver {
         failure.into_iter().chain(unresolvable).collect()
     }
 
-    /// Checks that this node has the encryption keys for all versions of a config.
+    /// Checks that this node has the encryption keys for all versions that clients can get under a key.
     pub(crate) fn check_resolvable(&self, key: &ConfigKey) -> Result<()> {
         self.state
-            .all_versions(key)
+            .readable_versions(key)
             .iter()
-            .try_for_each(|version| self.pinned_values(&version).map(drop))
+            .try_for_each(|version| self.pinned_values(version).map(drop))
     }
 
     /// Whether this node is missing an encryption key for a config, and another member has it.
     pub async fn is_resolvable_only_elsewhere(&self, key: &ConfigKey) -> bool {
-        let versions = self.state.all_versions(key).iter().collect();
+        let versions = self.state.readable_versions(key);
         !self.resolvable_only_elsewhere(versions).await.is_empty()
     }
 
@@ -217,8 +217,9 @@ impl SecretResolver {
         let listeners = versions
             .iter()
             .flat_map(|version| self.push.listening_clients(version.key()));
-        let applications = listeners.filter(|(watcher, _)| watcher.secret_reader().is_some());
-        (!versions.is_empty()).then(|| applications.map(|(watcher, _)| watcher.id().to_owned()).collect())
+        let watchers = listeners.map(|listener| listener.watcher);
+        let applications = watchers.filter(|watcher| watcher.secret_reader().is_some());
+        (!versions.is_empty()).then(|| applications.map(|watcher| watcher.id().to_owned()).collect())
     }
 
     async fn resolvable_only_elsewhere(&self, mut versions: Vec<SelectedVersion>) -> Vec<SelectedVersion> {

@@ -8,10 +8,11 @@ use crate::access::{AccessDenied, ApiArea, Credentials};
 use crate::peer_queries::{PeerQuery, SecretListenerPermissionQuery};
 use domain::config::Publish;
 use domain::config::{Client, ClientConfigVersion, GrayRule, RuleKind, VersionSelector};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::{ConfigKey, Md5, NamespaceId, Reason, SecretPins};
 use domain::secret::SecretReader;
 use engine::error::{Error, Result};
-use engine::push::ConfigWatcher;
+use engine::push::ConfigListener;
 
 /// Interval at which permissions, encryption keys and secrets are checked for changes.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -97,63 +98,76 @@ impl SecretResolver {
         reader: Option<&dyn SecretReader>,
     ) -> ServedMd5 {
         let Some(version) = self.state.select_config_version(key, client) else {
-            return if self.state.has_deleted(key) {
+            return if self.state.has_withdrawn(key, client) {
                 ServedMd5::Stored(None)
             } else {
                 ServedMd5::Unknown
             };
         };
-        match reader.filter(|_| !version.pins().is_empty()) {
-            None => ServedMd5::Stored(Some(version.md5())),
-            Some(reader) if !reader.may_read(key, version.pins()) => ServedMd5::Withheld,
-            Some(_) => self
-                .resolved_md5(&version)
-                .map_or(ServedMd5::Withheld, ServedMd5::Resolved),
+        let Some(reader) = reader.filter(|_| !version.pins().is_empty()) else {
+            return ServedMd5::Stored(Some(version.md5()));
+        };
+
+        // As for a read, secrets need permissions in the namespace that stores the config. The link grants none.
+        let checked_key = if injected_bugs::is_enabled(ServerBug::ListenChecksRequestedKey) {
+            key
+        } else {
+            version.key()
+        };
+        if !reader.may_read(checked_key, version.pins()) {
+            return ServedMd5::Withheld;
         }
+        self.resolved_md5(&version)
+            .map_or(ServedMd5::Withheld, ServedMd5::Resolved)
     }
 
-    fn served_md5_for_watcher(&self, key: &ConfigKey, watcher: &ConfigWatcher) -> ServedMd5 {
-        watcher.with_client_properties(|client| self.served_md5(key, client, watcher.secret_reader()))
+    fn served_md5_for_listener(&self, listener: &ConfigListener) -> ServedMd5 {
+        let watcher = &listener.watcher;
+        watcher
+            .with_client_properties(|client| self.served_md5(&listener.key, client, watcher.secret_reader()))
     }
 
-    /// The listeners of a config on this node, with the versions that operators may see. In a namespace with secrets,
-    /// that is the MD5 of the stored content if the listener is up to date, and no MD5 otherwise.
-    pub(crate) fn displayed_listeners(
-        &self,
-        key: &ConfigKey,
-    ) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
+    /// The listeners that a config serves on this node, with the versions that operators may see. In a namespace that
+    /// gets secrets, that is the MD5 of the stored content if the listener is up to date, and no MD5 otherwise.
+    pub(crate) fn displayed_listeners(&self, key: &ConfigKey) -> Vec<ConfigListener> {
         let mut listeners = self.push.listening_clients(key);
-        if !self.protects_namespace(&key.namespace_id()) {
-            return listeners;
-        }
-        for (watcher, seen) in &mut listeners {
-            // The stored MD5 is read first. After a concurrent publish, the listener is then shown as outdated.
-            let stored =
-                watcher.with_client_properties(|client| self.state.select_config_version(key, client));
-            *seen = match stored {
-                Some(stored) if self.served_md5_for_watcher(key, watcher).matches(*seen) => {
-                    ClientConfigVersion::Md5(stored.md5())
-                }
-                _ if *seen == ClientConfigVersion::Absent => ClientConfigVersion::Absent,
-                _ => ClientConfigVersion::Other,
-            };
+        for in_namespace in listeners.chunk_by_mut(|one, next| one.key == next.key) {
+            let first = in_namespace.first();
+            if first.is_some_and(|listener| self.protects_namespace(&listener.key.namespace_id())) {
+                in_namespace
+                    .iter_mut()
+                    .for_each(|listener| self.mask_version(listener));
+            }
         }
         listeners
     }
 
+    fn mask_version(&self, listener: &mut ConfigListener) {
+        // The stored MD5 is read first. After a concurrent publish, the listener is then shown as outdated.
+        let select = |client: &Client<'_>| self.state.select_config_version(&listener.key, client);
+        let shown = match listener.watcher.with_client_properties(select) {
+            Some(stored) if self.served_md5_for_listener(listener).matches(listener.seen) => {
+                ClientConfigVersion::Md5(stored.md5())
+            }
+            _ if listener.seen == ClientConfigVersion::Absent => ClientConfigVersion::Absent,
+            _ => ClientConfigVersion::Other,
+        };
+        listener.seen = shown;
+        listener.reported = shown;
+    }
+
     /// Notifies the listeners of a config on this node that must read it again. Returns their number.
     pub(crate) fn notify_outdated_listeners(&self, key: &ConfigKey) -> usize {
-        self.push.renotify_listeners(key, |watcher, seen| {
-            self.served_md5_for_watcher(key, watcher).differs_from(seen) && !self.is_suspended(key, watcher)
+        self.push.renotify_listeners(key, |listener| {
+            self.served_md5_for_listener(listener).differs_from(listener.seen) && !self.is_suspended(listener)
         })
     }
 
     /// Whether a listener gets no changes of a config, because its login has ended or may not read the config.
-    pub(crate) fn is_suspended(&self, key: &ConfigKey, watcher: &ConfigWatcher) -> bool {
+    pub(crate) fn is_suspended(&self, listener: &ConfigListener) -> bool {
+        let reader = listener.watcher.secret_reader();
         self.access.requires_auth(ApiArea::Applications)
-            && watcher
-                .secret_reader()
-                .is_some_and(|reader| !reader.may_read(key, &SecretPins::default()))
+            && reader.is_some_and(|reader| !reader.may_read(&listener.key, &SecretPins::default()))
     }
 
     /// Notifies listeners once a new permission, encryption key or secret lets them read a config change that they
@@ -238,21 +252,23 @@ impl SecretResolver {
             priority: 0,
         });
         let mut denied = self.push.listening_clients(&key);
-        denied.retain(|(watcher, _)| {
+        denied.retain(|listener| {
+            let watcher = &listener.watcher;
             rule.as_ref()
                 .is_none_or(|rule| watcher.with_client_properties(|client| rule.matches(client)))
                 && watcher
                     .secret_reader()
                     .is_some_and(|reader| !reader.may_read(&key, &check.secrets))
-                && !self.is_suspended(&key, watcher)
+                && !self.is_suspended(listener)
         });
-        let addresses = denied
-            .iter()
-            .take(LISTENERS_IN_ERROR_MAX)
-            .map(|(watcher, _)| match watcher.user() {
-                user if user.is_empty() => watcher.ip().to_owned(),
-                user => format!("{user}@{}", watcher.ip()),
-            });
+        let addresses =
+            denied
+                .iter()
+                .take(LISTENERS_IN_ERROR_MAX)
+                .map(|ConfigListener { watcher, .. }| match watcher.user() {
+                    user if user.is_empty() => watcher.ip().to_owned(),
+                    user => format!("{user}@{}", watcher.ip()),
+                });
         (denied.len(), addresses.collect())
     }
 }

@@ -155,6 +155,14 @@ impl Reader {
         found
     }
 
+    /// The key under which a namespace reads a config that it, or a current or former ancestor, stores. `None` if the
+    /// namespace overrides that config, or cannot inherit it.
+    pub fn key_in_receiver(&self, stored: &ConfigKey, namespace: &NamespaceId) -> Option<ConfigKey> {
+        let key = stored.in_namespace(namespace);
+        let is_received = key == *stored || (is_inheritable(&key) && self.get(&key).is_none());
+        is_received.then_some(key)
+    }
+
     /// The stable versions that the namespace of a query inherits through `links` and does not override, by their keys
     /// in that namespace. Only the conditions on names apply. This scans all configs of the ancestors.
     pub fn inherited_configs(&self, links: &Links, query: &Query) -> BTreeMap<ConfigKey, Arc<Entry>> {

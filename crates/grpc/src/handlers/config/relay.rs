@@ -58,6 +58,7 @@ pub(super) async fn read_through_peer(
             modified_ms,
             is_beta,
             tag,
+            source: _,
         } => Ok(ConfigQueryResponse {
             content: Some(content.into()),
             md5: Some(md5.into()),

@@ -183,7 +183,7 @@ async fn received_version_is_known_before_client_reports_it() {
     let has = |content| vec![ClientConfigVersion::Md5(md5(content))];
     let known = || -> Vec<ClientConfigVersion> {
         let clients = node.push.listening_clients(&key("a")).into_iter();
-        clients.map(|(_, seen)| seen).collect()
+        clients.map(|listener| listener.seen).collect()
     };
     assert_eq!(
         send_listen_request(&node, &watch, &[("a", "1")]).await,

@@ -1,0 +1,95 @@
+//! Warns of the effects that a release has through the links between namespaces.
+
+use super::{Release, Releases, config_display_name};
+use crate::base::caller::{Caller, Identity};
+use domain::config::batch::{BatchStep, BatchStepOperation};
+use domain::model::ConfigKey;
+
+/// Maximum number of namespaces that a warning names. Additional ones are only counted.
+const NAMED_NAMESPACES_MAX: usize = 10;
+
+impl Releases {
+    /// The warnings about overrides and shared configs. Imports, the sync and rotations get none.
+    pub(super) fn inheritance_warnings(&self, caller: &Caller, release: &Release) -> Vec<String> {
+        if release.is_copy || release.is_rotation || caller.identity == Identity::RegistrySync {
+            return Vec::new();
+        }
+        let mut warnings = Vec::new();
+        for step in &release.steps {
+            let key = step.key();
+            let found = match &step.change {
+                BatchStepOperation::Publish(_) => {
+                    [self.new_override_warning(step), self.overrides_warning(key)]
+                }
+                BatchStepOperation::Remove(_) if step.gray_name().is_none() => [
+                    self.removal_in_child_warning(key),
+                    self.removal_in_parent_warning(key),
+                ],
+                BatchStepOperation::Remove(_) => continue,
+            };
+            let name = config_display_name(key);
+            warnings.extend(found.into_iter().flatten().map(|text| format!("{name}: {text}")));
+        }
+        warnings.dedup();
+        warnings
+    }
+
+    fn new_override_warning(&self, step: &BatchStep) -> Option<String> {
+        let key = step.key();
+        if step.gray_name().is_some() || self.state.get(key).is_some() {
+            return None;
+        }
+        let inherited = self.state.inherited_stable_version(key)?;
+        Some(format!(
+            "this overrides the config of namespace {}, so its later changes do not reach {}",
+            inherited.key.public_namespace(),
+            key.namespace()
+        ))
+    }
+
+    fn overrides_warning(&self, key: &ConfigKey) -> Option<String> {
+        let overridden_in = self.state.config_receivers(key).overridden_in;
+        let names = list_namespaces(&Vec::from_iter(overridden_in.iter().map(|id| id.as_str())))?;
+        Some(format!(
+            "these namespaces have an override, and do not get this change: {names}"
+        ))
+    }
+
+    fn removal_in_child_warning(&self, key: &ConfigKey) -> Option<String> {
+        let inherited = self.state.inherited_stable_version(key)?;
+        let source = inherited.key.public_namespace();
+        Some(if self.state.get(key).is_none() {
+            format!("the config is inherited from namespace {source}, so applications still get it")
+        } else if inherited.attributes.secret_versions.is_empty() {
+            format!("this ends the override, so applications get the config of namespace {source}")
+        } else {
+            format!(
+                "this ends the override, so applications need read permission for the config and its secrets in \
+                 namespace {source}"
+            )
+        })
+    }
+
+    fn removal_in_parent_warning(&self, key: &ConfigKey) -> Option<String> {
+        self.state.get(key)?;
+        let receivers = self.state.config_receivers(key).receivers;
+        let inheriting = receivers.iter().filter(|receiver| receiver.is_inherited);
+        let names = list_namespaces(&Vec::from_iter(
+            inheriting.map(|receiver| receiver.key.namespace()),
+        ))?;
+        Some(format!(
+            "these namespaces inherit the config, so the deletion affects them too: {names}"
+        ))
+    }
+}
+
+/// Joins the IDs of namespaces for a message; `None` if there are none.
+fn list_namespaces(ids: &[&str]) -> Option<String> {
+    let (named, others) = ids.split_at(ids.len().min(NAMED_NAMESPACES_MAX));
+    let names = named.join(", ");
+    match others.len() {
+        _ if ids.is_empty() => None,
+        0 => Some(names),
+        count => Some(format!("{names} (+{count})")),
+    }
+}
