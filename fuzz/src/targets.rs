@@ -8,6 +8,7 @@ pub mod command;
 pub mod data_folder;
 pub mod dns_message;
 pub mod grpc_payload;
+pub mod json_weight;
 pub mod log_codec;
 pub mod mark;
 pub mod names;
@@ -75,6 +76,7 @@ targets! {
     data_folder 500,
     dns_message 2_000,
     grpc_payload 2_000,
+    json_weight 6_000,
     log_codec 6_000,
     mark 6_000,
     names 6_000,

@@ -5,7 +5,7 @@
 //! with the `.proto` files, and can regenerate it.
 //!
 //! [`nacos`] has the messages of Nacos SDKs: a generated envelope, and JSON messages written by hand. [`grpc`] is the
-//! framing around them.
+//! framing around them. [`json_weight`] limits the JSON that clients send, also over HTTP.
 //!
 //! This crate depends on neither the raft core nor the server. They convert its types into their own.
 
@@ -41,4 +41,5 @@ pub mod tables {
 }
 
 pub mod grpc;
+pub mod json_weight;
 pub mod nacos;

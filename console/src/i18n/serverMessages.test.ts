@@ -39,6 +39,7 @@ const SHOWN = [
   'crates/client/src',
   'crates/migration/src',
   'crates/domain/src/follow',
+  'proto/src/json_weight.rs',
   'raft/src/error.rs',
 ];
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::json_weight;
 use proto::nacos::config::{ClientConfigMetricRequest, ClientConfigMetricResponse, MetricsKey};
 use serde_json::Value;
 
@@ -70,12 +71,14 @@ pub(super) async fn collect_config_metrics(
         .collect();
     let mut all = BTreeMap::new();
     let mut bytes = 0;
+    let mut weight = 0;
     for answer in responses {
         let Some(answer) = answer.await.ok().flatten() else {
             continue;
         };
         bytes += answer.len();
-        if bytes > RESPONSES_BYTES_MAX {
+        weight += json_weight::weigh(&answer);
+        if bytes > RESPONSES_BYTES_MAX || weight > json_weight::WEIGHT_MAX {
             break;
         }
         let Ok(response) = proto::nacos::read::<ClientConfigMetricResponse<'_>>(&answer) else {

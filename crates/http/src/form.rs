@@ -147,6 +147,11 @@ impl<'a> Params<'a> {
         Ok(())
     }
 
+    /// All names and values, in order.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.pairs.iter().map(|(name, value)| (&**name, &**value))
+    }
+
     /// The first value of `name`, which may be empty.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.recorder.record(name);

@@ -23,6 +23,7 @@ mod release_options;
 mod reply;
 mod request;
 mod request_names;
+mod request_weight;
 mod response_body;
 pub mod route_table;
 mod router;

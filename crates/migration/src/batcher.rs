@@ -1,6 +1,6 @@
 //! Filters the items that an import source yields and groups them into batches for writing to rnacos.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::model::Md5;
 
@@ -17,6 +17,8 @@ const ACCOUNTS_MAX: usize = 10_000;
 const BATCH_BYTES: usize = 4 << 20;
 /// Size of an item excluding its content, in bytes.
 const ITEM_OVERHEAD_BYTES: usize = 200;
+/// Size of a metadata entry excluding its name and value, in bytes. It keeps a batch below the limit for JSON values.
+const METADATA_ENTRY_OVERHEAD_BYTES: usize = 16;
 /// Maximum number of changes in the history of a config. The server keeps fewer, depending on its settings.
 const IMPORTED_VERSIONS_MAX: usize = 1_000;
 
@@ -279,13 +281,26 @@ fn item_content_bytes(item: &Item) -> usize {
         Item::Config(it) => it,
         Item::Gray(it) => &it.config,
         Item::Resource(it) => return it.content.len() + it.settings.description.len() + it.message.len(),
+        Item::Instance(instance) => return metadata_bytes(&instance.metadata),
+        Item::Service(service) => {
+            let clusters = service.clusters.values();
+            let clusters = clusters.map(|cluster| ITEM_OVERHEAD_BYTES + metadata_bytes(&cluster.metadata));
+            return metadata_bytes(&service.metadata) + clusters.sum::<usize>();
+        }
         _ => return 0,
     };
     let history = config
         .history
         .iter()
         .map(|change| ITEM_OVERHEAD_BYTES + change.content.len());
-    config.content.len() + history.sum::<usize>()
+    config.content.len() + config.attributes.schema.len() + history.sum::<usize>()
+}
+
+fn metadata_bytes(metadata: &BTreeMap<String, String>) -> usize {
+    let entries = metadata
+        .iter()
+        .map(|(name, value)| METADATA_ENTRY_OVERHEAD_BYTES + name.len() + value.len());
+    entries.sum()
 }
 
 #[cfg(test)]
@@ -326,6 +341,23 @@ mod tests {
         );
         assert_eq!(intake.flush_remaining().len(), 1);
         assert!(intake.flush_remaining().is_empty());
+    }
+
+    #[test]
+    fn metadata_counts_toward_the_size_of_a_batch() {
+        let service = Item::Service(crate::item::Service {
+            name: ItemName::new("", "g", "s"),
+            ephemeral: false,
+            protect_threshold: 0.0,
+            metadata: (0..2_000)
+                .map(|number| (number.to_string(), String::new()))
+                .collect(),
+            selector: String::new(),
+            clusters: BTreeMap::new(),
+        });
+        let mut batcher = ImportBatcher::default();
+        let full = (0..=ITEMS_MAX).find_map(|_| batcher.push_event(service.clone().into()));
+        assert!(full.expect("a batch").items.len() < 125);
     }
 
     #[test]

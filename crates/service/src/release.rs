@@ -46,7 +46,7 @@ use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::{ConfigKey, Reason};
 use domain::proposal::{Edit, ProposedChange, ScheduledTime};
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
@@ -232,13 +232,8 @@ impl Releases {
     ) -> Result<()> {
         self.check_memory(release, 0)?;
         let is_batch = matches!(release.entry_kind, ReleaseEntryKind::Batch);
-        if release.steps.len() > BATCH_STEPS_MAX
-            && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
-        {
-            return Err(Error::TooLarge(format!(
-                "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
-                release.steps.len()
-            )));
+        if !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_)) {
+            Release::check_change_count(release.steps.len())?;
         }
         // A prompt or skill may be deleted in a read-only synced namespace, so that the sync can replace it with the
         // version of the remote registry.

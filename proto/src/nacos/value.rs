@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::Text;
+use crate::json_weight;
 
 /// Maximum number of elements in a list. The longest lists in practice are the config keys in a listen request: 3,000
 /// from the Java SDK, and all listened keys from other SDKs. Longer lists are rejected, so that 10 MB of `{},{},`
@@ -154,7 +155,7 @@ impl<T: WritableField> WritableField for Option<T> {
     }
 }
 
-/// Raw JSON that is passed through unchanged; `None` if absent.
+/// Raw JSON that is passed through unchanged; `None` if absent. Handlers parse it, so its weight is limited.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(transparent)]
 pub struct Json<'a>(pub Option<Cow<'a, RawValue>>);
@@ -169,6 +170,7 @@ impl PartialEq for Json<'_> {
 impl<'de: 'a, 'a> Field<'de> for Json<'a> {
     fn read<D: Deserializer<'de>>(&mut self, json: D) -> Result<(), D::Error> {
         let value = <&'de RawValue>::deserialize(json)?;
+        json_weight::check(json_weight::weigh(value.get().as_bytes())).map_err(de::Error::custom)?;
         if value.get() != "null" {
             self.0 = Some(Cow::Borrowed(value));
         }

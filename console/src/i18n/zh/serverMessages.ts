@@ -557,6 +557,8 @@ export const server: Record<string, string> = {
   "Param '{}' is illegal, the param length should not exceed {}.": '{1} 的长度不能超过 {2}',
   "Param '{}' is illegal, illegal characters should not appear in the param.": '{1} 含有非法字符',
   'invalid {} : {}': '{1} 无效：{2}',
+  'the request has more than {} values in its JSON and lists: split it into smaller requests':
+    '请求的 JSON 和列表中的值超过 {1} 个：请拆分为多个较小的请求',
   'at most {} configs can be changed together, got {}': '一次最多同时更改 {1} 个配置，而不是 {2} 个',
   'somebody has changed it meanwhile': '已被他人更改',
   'the permissions of an OIDC client cannot be verified at the scheduled time: schedule the proposal as a user or with an API token':

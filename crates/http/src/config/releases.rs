@@ -95,6 +95,7 @@ pub(super) fn build_release(
     changes: &[NamespacedChangeJson],
     caller: &Caller,
 ) -> Result<Release> {
+    Release::check_change_count(changes.len())?;
     let mut release = Release::default();
     for NamespacedChangeJson {
         namespace, change, ..

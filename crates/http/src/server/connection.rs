@@ -476,6 +476,7 @@ fn count_client_request(services: &Services, route: &'static Route, request: &Re
 
 fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
     let params = request.params()?.with_api_version(route.dialect.version());
+    crate::request_weight::check(&request.body, &params)?;
     let ambiguous = match request.method {
         _ if route.rejects_ambiguous_params() => params.first_ambiguous_param(),
         http::Method::GET => None,

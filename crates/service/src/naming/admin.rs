@@ -35,9 +35,12 @@ pub fn validate_selector(json: &str) -> Result<Box<str>> {
     if json.is_empty() {
         return Ok(Box::default());
     }
+    if json.len() > JSON_BYTES_MAX {
+        return Err(unknown());
+    }
     let value: serde_json::Value = serde_json::from_str(json).map_err(|_cause| unknown())?;
     match value.get("type").and_then(serde_json::Value::as_str) {
-        Some("none" | "label") if json.len() <= JSON_BYTES_MAX => Ok(json.into()),
+        Some("none" | "label") => Ok(json.into()),
         _ => Err(unknown()),
     }
 }

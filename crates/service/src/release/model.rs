@@ -11,6 +11,7 @@ use domain::config::{
 use domain::model::{Md5, NamespaceId};
 use domain::secret::{PinRequest, PinnedVersion};
 use domain::state::{BATCH_STEPS_MAX, Command};
+use engine::error::{Error, Result};
 
 /// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
 const PART_BYTES_MAX: usize = 8 << 20;
@@ -131,6 +132,19 @@ impl From<AiResourceWrite> for Release {
 }
 
 impl Release {
+    /// Checks the number of changes. An adapter calls it before it builds them.
+    ///
+    /// # Errors
+    /// There are more changes than one release can have.
+    pub fn check_change_count(count: usize) -> Result<()> {
+        if count > BATCH_STEPS_MAX {
+            return Err(Error::TooLarge(format!(
+                "at most {BATCH_STEPS_MAX} configs can be changed together, got {count}"
+            )));
+        }
+        Ok(())
+    }
+
     fn from_single_change(change: BatchStepOperation) -> Release {
         Release {
             steps: vec![BatchStep {

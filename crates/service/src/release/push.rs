@@ -13,7 +13,7 @@ use domain::config::provenance::{ChangeSource, Provenance, have_same_values};
 use domain::config::push::{ConfigRevision, PushConflict, PushMode, PushedChange, RevisionList, SeenVersion};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::PublishedVersion;
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome};
+use domain::state::{Command, Feature, Outcome};
 use engine::error::{Error, Result};
 
 /// Total size of the contents that one log entry adopts, in bytes. The state machine rewrites their rows.
@@ -62,7 +62,7 @@ impl Releases {
         changes: Vec<PushedChange>,
         mode: PushMode,
     ) -> Result<Vec<Option<PushConflict>>> {
-        check_count(changes.len())?;
+        Release::check_change_count(changes.len())?;
         let may_read = |change: &PushedChange| self.is_permitted(caller, &change.key, Action::Read);
         let readable: Vec<bool> = changes.iter().map(may_read).collect();
 
@@ -86,7 +86,7 @@ impl Releases {
         if !self.state.has_feature(Feature::PushConflicts) {
             return self.execute(caller, release).await;
         }
-        check_count(release.steps.len())?;
+        Release::check_change_count(release.steps.len())?;
         self.check_release_permissions(caller, &release)?;
 
         for step in &mut release.steps {
@@ -134,7 +134,7 @@ impl Releases {
     /// # Errors
     /// The caller may not read one of the configs, there are too many, or the Raft write fails.
     pub async fn adopt(&self, caller: &Caller, revisions: Vec<(ConfigKey, u64)>) -> Result<()> {
-        check_count(revisions.len())?;
+        Release::check_change_count(revisions.len())?;
         for (key, _) in &revisions {
             self.check_permission(caller, Resource::config(key), Action::Read)?;
         }
@@ -188,15 +188,6 @@ impl Releases {
         self.check_permission(caller, Resource::config(key), action)
             .is_ok()
     }
-}
-
-fn check_count(count: usize) -> Result<()> {
-    if count > BATCH_STEPS_MAX {
-        return Err(Error::TooLarge(format!(
-            "at most {BATCH_STEPS_MAX} configs can be changed together, got {count}"
-        )));
-    }
-    Ok(())
 }
 
 fn describe_step(
