@@ -96,6 +96,17 @@ pub struct ConfigHistoryRow {
     pub release: u64,
 }
 
+impl ConfigHistoryRow {
+    /// Drops the content, which can have 10 MiB. Use it for each row that is kept only for its other fields.
+    #[must_use]
+    pub fn without_content(self) -> ConfigHistoryRow {
+        ConfigHistoryRow {
+            content: Bytes::new(),
+            ..self
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -299,23 +299,40 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>, ReadError> {
+        self.history_page(key, page, std::convert::identity)
+    }
+
+    /// Like [`Reader::history`], for lists: each row has empty content.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn history_without_contents(
+        &self,
+        key: &ConfigKey,
+        page: PageRequest,
+    ) -> Result<Page<ConfigHistoryRow>, ReadError> {
+        self.history_page(key, page, ConfigHistoryRow::without_content)
+    }
+
+    fn history_page(
+        &self,
+        key: &ConfigKey,
+        page: PageRequest,
+        keep: fn(ConfigHistoryRow) -> ConfigHistoryRow,
+    ) -> Result<Page<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let head = read_history_row_range(&tables, key)?;
         let total = usize::try_from(head.len()).unwrap_or(usize::MAX);
         let positions = page.offset()..page.offset().saturating_add(page.size).min(total);
         let mut items = Vec::new();
         for position in positions {
-            items.extend(read_history_row(
-                &tables,
-                key,
-                head,
-                head.next - 1 - position as u64,
-            )?);
+            let row = read_history_row(&tables, key, head, head.next - 1 - position as u64)?;
+            items.extend(row.map(keep));
         }
         self.check_not_reloading(Page::new(page, total, items))
     }
 
-    /// Returns the newest history row of each deleted config whose key satisfies `wanted`.
+    /// Returns the newest history row of each deleted config whose key satisfies `wanted`, with empty content.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -333,7 +350,8 @@ impl Reader {
             }
             let head = row_codec::read_history_row_range(head)?;
             if head.oldest < head.next {
-                found.extend(read_history_row(&tables, &key, head, head.next - 1)?);
+                let row = read_history_row(&tables, &key, head, head.next - 1)?;
+                found.extend(row.map(ConfigHistoryRow::without_content));
             }
         }
         self.check_not_reloading(found)

@@ -18,12 +18,14 @@ pub struct ConfigHistoryReader {
 }
 
 impl ConfigHistoryReader {
-    /// A page of a config's history, newest first. Reads from storage.
+    /// A page of a config's history, newest first, without contents. Reads from storage.
     ///
     /// # Errors
     /// Reading from storage fails.
     pub fn page(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>> {
-        self.state.history(key, page).map_err(table_read_error)
+        self.state
+            .history_without_contents(key, page)
+            .map_err(table_read_error)
     }
 
     /// The history row before the one with this ID; `None` if either does not exist.
@@ -40,7 +42,7 @@ impl ConfigHistoryReader {
             let rows = self.page(key, page(number))?;
             for row in &rows.items {
                 if is_next {
-                    return Ok(Some(row.clone()));
+                    return self.row(key, row.id);
                 }
                 is_next = row.id == id;
             }

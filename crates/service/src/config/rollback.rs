@@ -3,8 +3,6 @@
 //! The command line and the console publish what this plan names, on the condition that the stable version still has
 //! the MD5 in the plan. So a rollback means the same everywhere.
 
-use bytes::Bytes;
-
 use super::ConfigHistoryReader;
 use crate::base::error_mapping::table_read_error;
 use crate::release::gray_base::history_rows;
@@ -22,9 +20,7 @@ impl ConfigHistoryReader {
         let stored = self.state.all_versions(key);
         let mut history = Vec::new();
         for row in history_rows(&self.state, key) {
-            let mut row = row.map_err(table_read_error)?;
-            row.content = Bytes::new();
-            history.push(row);
+            history.push(row.map_err(table_read_error)?.without_content());
         }
         Ok(rollback::plan(&stored, &history, at_ms))
     }

@@ -2,12 +2,14 @@
 //! reverts its removals.
 
 mod rotations;
+mod series;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use self::rotations::RotatedSecrets;
+use self::series::{SearchEnd, latest_series};
 use super::{Configs, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
@@ -29,10 +31,6 @@ use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, PageRequest, Secret
 use domain::proposal::PublishedVersion;
 use domain::secret::{PinRequest, PinnedVersion};
 use engine::error::{Error, Result};
-
-/// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
-/// publish configs one at a time.
-const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
 /// Releases that share a change message, by log index.
 pub(crate) type ReleasesByLogIndex = BTreeMap<u64, ReleaseSummary>;
@@ -283,20 +281,19 @@ impl Configs {
         mut candidates: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
         let mut forbidden_releases = ReleasesByLogIndex::new();
-        let mut newer_rows = Vec::<ConfigHistoryRow>::new();
-        // The kinds of change already found for the current config: `None` for an edit, or the ID of a rotated secret.
+        let mut newer_rows = HashMap::new();
+        // The kinds of change already found for each config: `None` for an edit, or the ID of a rotated secret.
         // Only the latest change of each kind is selected.
         let mut matched_changes = BTreeSet::new();
-        let scan_result = self.state.for_each_history_row(namespace, |row| {
-            newer_rows.retain(|next| next.key == row.key);
-            if newer_rows.is_empty() {
-                matched_changes.clear();
+        let mut search_end = SearchEnd::default();
+        let scan_result = self.state.for_each_latest_change(namespace, |row| {
+            if search_end.is_reached(&row, &candidates) {
+                return ControlFlow::Break(());
             }
-            let next = newer_rows
-                .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
-                .last();
+            let version = (row.key.clone(), row.version.gray_name().to_owned());
+            let next = newer_rows.remove(&version);
             if !message_contains_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
-                newer_rows.push(row);
+                newer_rows.insert(version, row);
                 return ControlFlow::Continue(());
             }
             let may_revert = StoredKind::is_ai_group(row.key.group())
@@ -316,7 +313,8 @@ impl Configs {
             let after = next
                 .map(|next_row| (next_row.md5, next_row.attributes.secret_versions.clone()))
                 .or_else(|| self.current_md5_and_pins(&row));
-            if matched_changes.insert(rotations::secrets_rotated_by(&row, after).into_keys().next()) {
+            let rotated_secret = rotations::secrets_rotated_by(&row, after).into_keys().next();
+            if matched_changes.insert((row.key.clone(), rotated_secret)) {
                 releases.insert(
                     row.id.log_index(),
                     ReleaseSummary {
@@ -326,32 +324,16 @@ impl Configs {
                     },
                 );
             }
-            newer_rows.push(row);
+            newer_rows.insert(version, row);
             ControlFlow::Continue(())
         });
         scan_result.map_err(table_read_error)?;
         if candidates.is_empty() {
             candidates = forbidden_releases;
         }
-        let mut ids = BTreeSet::new();
-        let mut later_release_ms = None;
-        let author = candidates
-            .last_key_value()
-            .map(|(_, release)| release.author.clone());
-        for ReleaseSummary { id, at_ms, .. } in candidates
-            .into_values()
-            .rev()
-            .filter(|release| Some(&release.author) == author.as_ref())
-        {
-            if later_release_ms
-                .is_some_and(|later_release_ms: i64| later_release_ms - at_ms > RELEASE_GAP_MAX_MS)
-            {
-                break;
-            }
-            ids.insert(id);
-            later_release_ms = Some(at_ms);
-        }
-        Ok(ids)
+        Ok(latest_series(&candidates)
+            .map(|(_, release)| release.id)
+            .collect())
     }
 
     /// The config versions that were changed by or after the releases to undo, by config and gray name.
@@ -393,7 +375,7 @@ impl Configs {
                 }
                 version_changes.first = Some(row);
             } else {
-                version_changes.next = Some(row);
+                version_changes.next = Some(row.without_content());
             }
             ControlFlow::Continue(())
         });

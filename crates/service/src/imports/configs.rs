@@ -71,7 +71,10 @@ impl Configs {
             number: 1,
             size: SCANNED_CHANGES_MAX,
         };
-        let changes = read_storage(&self.state, move |state| state.history(&key, page)).await?;
+        let changes = read_storage(&self.state, move |state| {
+            state.history_without_contents(&key, page)
+        })
+        .await?;
         let is_beta = |selector: &config::VersionSelector| matches!(selector, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
         Ok(newest.is_some_and(|change| is_import_message(&change.message)))

@@ -1,5 +1,7 @@
 //! History: which rows exist, and when they are removed.
 
+use std::ops::ControlFlow;
+
 use bytes::Bytes;
 
 use super::support::{Log, Node, authorship, key, publish_command};
@@ -45,6 +47,32 @@ fn trim_history(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -
             retained: None,
         },
     )
+}
+
+#[test]
+fn lists_have_no_contents_and_changes_are_visited_newest_first() {
+    let (mut node, mut log) = Node::with_session();
+    for (data_id, content) in [("d", "1"), ("e", "2"), ("d", "3"), ("e", "4")] {
+        let publish = Publish::new(key(data_id), content, authorship(0));
+        let _published = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(publish)));
+    }
+
+    let listed = node.reader().history_without_contents(&key("d"), page(1, 10));
+    let listed = listed.expect("reads").items;
+    assert_eq!(listed.len(), 2);
+    assert!(listed.iter().all(|row| row.content.is_empty()));
+
+    let mut visited = Vec::new();
+    let visit = |row: crate::config::ConfigHistoryRow| {
+        assert!(row.content.is_empty());
+        visited.push(row.key.data_id().to_owned());
+        if visited.len() == 3 {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    };
+    node.reader().for_each_latest_change(None, visit).expect("reads");
+    assert_eq!(visited, ["e", "d", "e"]);
 }
 
 #[test]
