@@ -32,6 +32,7 @@ mod results;
 mod rollback;
 mod run;
 mod running_sync;
+mod terminal;
 mod tls;
 
 use std::fs;

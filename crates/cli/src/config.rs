@@ -1,6 +1,7 @@
 //! `rnacos config …`
 
 mod compare;
+mod concurrent_reads;
 mod delivery;
 mod diff;
 mod directory;

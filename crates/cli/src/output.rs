@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use crate::exit::Exit;
 use crate::{CommandResult, Failure};
-use engine::terminal::print_error;
+use engine::terminal::{is_unprintable, print_error};
 
 /// Output of a successful command.
 #[derive(Debug, Default)]
@@ -239,8 +239,8 @@ fn display_width(cell: &str) -> usize {
     sanitize_line(cell).width()
 }
 
-/// Sanitizes a string from the server for a terminal: control characters are replaced, so it cannot move the cursor or
-/// start a new line.
+/// Sanitizes a string from the server for a terminal: unprintable characters are replaced, so it cannot move the cursor,
+/// reorder text or start a new line.
 pub(crate) fn sanitize_line(text: &str) -> String {
     let mut line = String::new();
     push_sanitized_line(&mut line, text);
@@ -256,8 +256,8 @@ fn push_sanitized_line(line: &mut String, text: &str) {
         line.push_str(text);
         return;
     }
-    for part in text.split_inclusive(char::is_control) {
-        let plain = part.trim_end_matches(char::is_control);
+    for part in text.split_inclusive(is_unprintable) {
+        let plain = part.trim_end_matches(is_unprintable);
         line.push_str(plain);
         if plain.len() < part.len() {
             line.push(' ');

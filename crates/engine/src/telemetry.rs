@@ -216,22 +216,12 @@ impl Write for &LogWriter {
     }
 }
 
-/// Escapes the control characters and line separators of an event, except for its final line break. Any field may
+/// Escapes the unprintable characters of an event, except for its final line break. Any field may
 /// contain client input, which could otherwise forge a log line. The escapes are also valid in the strings of the JSON
 /// format.
 fn escape_control_characters(event: &str) -> Vec<u8> {
     let body = event.strip_suffix('\n').unwrap_or(event);
-    let mut line = String::with_capacity(event.len());
-    for character in body.chars() {
-        match character {
-            '\n' => line.push_str("\\n"),
-            '\r' => line.push_str("\\r"),
-            _ if character.is_control() || matches!(character, '\u{2028}' | '\u{2029}') => {
-                line.push_str(&format!("\\u{:04x}", u32::from(character)));
-            }
-            _ => line.push(character),
-        }
-    }
+    let mut line = crate::terminal::escape(body);
     if body.len() < event.len() {
         line.push('\n');
     }
@@ -325,8 +315,11 @@ mod tests {
 
     #[test]
     fn event_is_written_as_one_line() {
-        let line = escape_control_characters("user=a\r\nFAKE\u{85}\u{2028}\x1b[2J 名\n");
-        assert_eq!(line, "user=a\\r\\nFAKE\\u0085\\u2028\\u001b[2J 名\n".as_bytes());
+        let line = escape_control_characters("user=a\r\nFAKE\u{85}\u{2028}\u{202e}\x1b[2J 名\n");
+        assert_eq!(
+            line,
+            "user=a\\r\\nFAKE\\u0085\\u2028\\u202e\\u001b[2J 名\n".as_bytes()
+        );
     }
 
     #[test]

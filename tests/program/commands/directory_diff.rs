@@ -20,7 +20,7 @@ fn diff_of_a_directory_exits_as_diff_does() {
 
     server.write("tree/g/a.yaml", "a: 1\nb: \u{1b}[2J\n");
     server.write("tree/g/new", "text\n");
-    let expected = "--- prod/g/a.yaml\n+++ tree/g/a.yaml\n@@ -1,2 +1,2 @@\n a: 1\n-b: 1\n+b: \\u{1b}[2J\n\
+    let expected = "--- prod/g/a.yaml\n+++ tree/g/a.yaml\n@@ -1,2 +1,2 @@\n a: 1\n-b: 1\n+b: \\u001b[2J\n\
                     --- /dev/null\n+++ tree/g/new\n@@ -0,0 +1 @@\n+text\n";
     assert_eq!(diff("tree -n prod").assert_exit(1, "1 new, 1 changed"), expected);
     let pruned =

@@ -129,7 +129,7 @@ async fn publish(
         if current == *base_config {
             return Err(ClientError::Conflict(rejection).into());
         }
-        let merged = diffy::merge(content_or_empty(base_config), text, content_or_empty(&current));
+        let merged = super::diff::merge(content_or_empty(base_config), text, content_or_empty(&current));
         *base_config = current;
         match merged {
             Ok(merged) => {

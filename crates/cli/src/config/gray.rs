@@ -1,7 +1,6 @@
 //! `rnacos config gray`, and `rnacos config put` and `get` for a gray version. The server plans and checks each step.
 
 use super::delivery::{self, Delivery};
-use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::write::ChangeOptions;
 use super::{config_key, full_name, get_existing_config, unified_diff};
@@ -245,11 +244,11 @@ async fn print_stable_changes_since_base(
         if let Some(base) = context.client.gray_base(key, &gray.name).await?.content {
             let stable = context.client.get_config(key).await?.unwrap_or_default();
             let change = unified_diff(&base, &stable.content);
-            print_error(escape_lines(&format!(
+            print_error(format!(
                 "stable changes since the gray release {} began:\n{}",
                 gray.name,
                 change.trim_end()
-            )));
+            ));
         }
     }
     Ok(())

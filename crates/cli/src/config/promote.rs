@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::concurrent_reads::{CONCURRENT_READS_MAX, ConcurrentReader};
 use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_promotion};
 use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
@@ -29,20 +30,7 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
             )));
         }
     }
-    let mut desired_configs = Vec::new();
-    for (group, data_id) in source_configs {
-        // A config that was deleted after the listing is skipped.
-        if let Some(config) = context.client.get_config((from, &group, &data_id)).await? {
-            desired_configs.push(DesiredConfig {
-                group,
-                data_id,
-                content: config.content,
-                attributes: config.attributes,
-                file_md5: None,
-                is_exact: false,
-            });
-        }
-    }
+    let desired_configs = read_configs(&context, from, source_configs).await?;
     let selects_others = ai_promotion.has_matches() || items.iter().any(|item| !is_ai_entry(item));
     let servers = ServerPromotion::new(&mut context.client, command, selects_others);
     let (desired_configs, mut notes) = servers.plan(desired_configs).await?;
@@ -85,6 +73,33 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
             .for_each(print_error);
     }
     Ok(output)
+}
+
+/// Reads the configs with these groups and Data IDs. One that was deleted after the listing is skipped.
+async fn read_configs(
+    context: &Context,
+    namespace: &str,
+    names: BTreeSet<(String, String)>,
+) -> Result<Vec<DesiredConfig>, Failure> {
+    let keys = Vec::from_iter(
+        names
+            .iter()
+            .map(|(group, data_id)| (namespace, &**group, &**data_id)),
+    );
+    let mut reader = ConcurrentReader::new(&context.client);
+    let mut configs = Vec::new();
+    for keys in keys.chunks(CONCURRENT_READS_MAX) {
+        for (&(_, group, data_id), read) in keys.iter().zip(reader.read(keys).await) {
+            configs.extend(read?.map(|config| DesiredConfig {
+                group: group.to_owned(),
+                data_id: data_id.to_owned(),
+                content: config.content,
+                attributes: config.attributes,
+                ..DesiredConfig::default()
+            }));
+        }
+    }
+    Ok(configs)
 }
 
 /// Returns the server's plan; `None` if it has none, like Nacos, and no keys are marked.

@@ -9,7 +9,6 @@ use http::Method;
 use serde_json::{Value, json};
 
 use self::review::Review;
-pub(super) use self::review::escape_lines;
 use super::release_wait::{AwaitedChange, ReleaseWait};
 use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::proposals::escape_lines;
 use super::syntax::warn_about_syntax_error;
 use super::text_file::read_config;
 use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
@@ -17,6 +16,7 @@ use client::{
 };
 use domain::archive::infer_config_type_name;
 use domain::secret::reference;
+use engine::terminal::escape_lines;
 
 /// Maximum number of publish attempts when the same config is modified concurrently.
 const PUBLISH_ATTEMPTS_MAX: usize = 20;

@@ -9,6 +9,7 @@ use super::metadata::MetadataFile;
 use super::server_state::{ServerState, Tracking};
 use super::state_file::{PulledConfig, StateFile, attributes_md5, select_namespace};
 use crate::arguments::config::DirectoryOptions;
+use crate::config::concurrent_reads::{CONCURRENT_READS_MAX, ConcurrentReader, ConfigRead};
 use crate::config::directory_scan::{CaseInsensitiveNames, ConfigDirListing, is_valid_file_name, write_file};
 use crate::config::plan::namespace_exists;
 use crate::confirm::{ConfirmationSource, confirm};
@@ -143,14 +144,40 @@ impl Pull<'_> {
 
     async fn pull_configs(&mut self, configs: Vec<ListedConfig>) -> Result<(), Failure> {
         let progress = Progress::new(Some(configs.len() as u64), Unit::Configs);
-        for config in configs {
-            if !self.options.excluded.skips(&config) && self.can_store_config(&config.group, &config.data_id)
-            {
-                self.pull_config(&config).await?;
+        let mut reader = ConcurrentReader::new(&self.context.client);
+        for batch in configs.chunks(CONCURRENT_READS_MAX) {
+            let mut prefetched = self.prefetch(&mut reader, batch).await;
+            for (position, config) in batch.iter().enumerate() {
+                if !self.options.excluded.skips(config)
+                    && self.can_store_config(&config.group, &config.data_id)
+                {
+                    self.pull_config(config, prefetched.remove(&position)).await?;
+                }
+                progress.increment();
             }
-            progress.increment();
         }
         Ok(())
+    }
+
+    /// Reads those configs of a batch that are needed whatever their files contain. Returns them by position.
+    async fn prefetch(
+        &self,
+        reader: &mut ConcurrentReader,
+        batch: &[ListedConfig],
+    ) -> BTreeMap<usize, ConfigRead> {
+        let mut positions = Vec::new();
+        let mut keys = Vec::new();
+        for (position, listed) in batch.iter().enumerate() {
+            let (group, data_id) = (listed.group.as_str(), listed.data_id.as_str());
+            let is_pulled = !self.options.excluded.skips(listed)
+                && is_valid_file_name(group)
+                && is_valid_file_name(data_id);
+            if is_pulled && (listed.attributes.is_none() || !self.dir.join(group).join(data_id).exists()) {
+                positions.push(position);
+                keys.push((self.namespace.as_str(), group, data_id));
+            }
+        }
+        positions.into_iter().zip(reader.read(&keys).await).collect()
     }
 
     /// Whether this config can be stored in the directory. If not, the reason is added to the report.
@@ -171,12 +198,16 @@ impl Pull<'_> {
     }
 
     /// Writes one config, unless the directory is already up to date.
-    async fn pull_config(&mut self, listed: &ListedConfig) -> Result<(), Failure> {
+    async fn pull_config(
+        &mut self,
+        listed: &ListedConfig,
+        prefetched: Option<ConfigRead>,
+    ) -> Result<(), Failure> {
         let (group, data_id) = (listed.group.as_str(), listed.data_id.as_str());
         let path = self.dir.join(group).join(data_id);
         let file = read_if_exists(&path)?;
         // `None`: the config was deleted after the listing. The next pull will handle this.
-        let Some(version) = self.fetch_version(listed, file.as_deref()).await? else {
+        let Some(version) = self.fetch_version(listed, file.as_deref(), prefetched).await? else {
             return Ok(());
         };
 
@@ -221,6 +252,7 @@ impl Pull<'_> {
         &mut self,
         listed: &ListedConfig,
         file: Option<&[u8]>,
+        prefetched: Option<ConfigRead>,
     ) -> Result<Option<ServerVersion>, Failure> {
         let matching_md5 = file.map(Md5::of).filter(|md5| listed.md5 == Some(md5.hex()));
         if let (Some(md5), Some(attributes)) = (matching_md5, &listed.attributes) {
@@ -236,7 +268,11 @@ impl Pull<'_> {
             listed.group.as_str(),
             listed.data_id.as_str(),
         );
-        let Some(config) = self.context.client.get_config(key).await? else {
+        let read = match prefetched {
+            Some(read) => read,
+            None => self.context.client.get_config(key).await,
+        };
+        let Some(config) = read? else {
             return Ok(None);
         };
         if config.is_decrypted {

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::{DesiredConfig, PublishPlan};
 use crate::config::diff::labeled_diff;
-use crate::config::proposals::escape_lines;
 use crate::{Context, Failure};
 use client::{Attributes, Config};
+use engine::terminal::escape_lines;
 
 /// The name in the header of a diff for a config or a file that does not exist.
 const MISSING_FILE_LABEL: &str = "/dev/null";

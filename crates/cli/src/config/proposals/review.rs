@@ -9,6 +9,7 @@ use domain::config::percent_rule::PercentRule;
 use domain::model::format_date_time;
 use domain::proposal::review::ProposedContent;
 use domain::proposal::{ProposalStatus, ProposedChange, ProposedRules, Rule};
+use engine::terminal::{escape, escape_lines};
 
 /// One revision of a proposal, as the server describes it.
 #[derive(Deserialize)]
@@ -175,35 +176,6 @@ fn render_rules(old: &[Rule], new: &ProposedRules) -> String {
     text
 }
 
-/// Escapes control characters in each line. A trailing carriage return cannot hide text, so it is kept.
-pub(in crate::config) fn escape_lines(text: &str) -> String {
-    let lines = text.split_inclusive('\n').map(|line| {
-        let content = line
-            .strip_suffix("\r\n")
-            .or(line.strip_suffix('\n'))
-            .unwrap_or(line);
-        escape(content) + line.split_at(content.len()).1
-    });
-    lines.collect()
-}
-
-/// Escapes terminal control characters, bidirectional controls and zero-width characters, in the form `\u{1b}`.
-fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        let is_invisible = matches!(
-            character,
-            '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
-        );
-        if is_invisible || character.is_control() && character != '\t' {
-            escaped.extend(character.escape_default())
-        } else {
-            escaped.push(character)
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -235,11 +207,11 @@ mod tests {
         };
         let text = review.render();
         assert!(
-            text.starts_with("rita: x\\n+pool: 20\\u{1b}[8m (revision 7)\n"),
+            text.starts_with("rita: x\\n+pool: 20\\u001b[8m (revision 7)\n"),
             "{text}"
         );
         assert!(
-            text.ends_with("+db: other\\r+pool: 20\\u{1b}[2K\\u{202e}\r\n"),
+            text.ends_with("+db: other\\r+pool: 20\\u001b[2K\\u202e\r\n"),
             "{text}"
         );
     }
