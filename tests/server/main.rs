@@ -16,6 +16,7 @@ mod capacity;
 mod cluster;
 mod conformance;
 mod copied_attributes;
+mod cost;
 mod cross_site;
 mod dns;
 mod feature_level;

@@ -4,6 +4,7 @@ mod activity;
 mod ai;
 mod dry_runs;
 mod edit_bases;
+mod gray_tags;
 mod namespaces;
 mod promotion;
 mod undo;

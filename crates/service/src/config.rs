@@ -302,12 +302,12 @@ impl Configs {
         }
     }
 
-    /// Validates the addresses in a gray rule that a user has entered.
+    /// Validates the addresses or the tag in a gray rule that a user has entered.
     ///
     /// # Errors
-    /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
+    /// No client can have one of the addresses, or the tag. An existing gray version with the same rule can still be
     /// changed.
-    pub fn check_gray_rule_addresses(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
+    pub fn check_entered_gray_rule(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
         let VersionSelector::Gray { name, rule } = gray.version_selector() else {
             return Ok(());
         };
@@ -315,6 +315,9 @@ impl Configs {
             let known = self.state.gray_version(key, &name);
             known.is_some_and(|known| known.rule.expression == rule.expression)
         };
+        if rule.kind == domain::config::RuleKind::Tag && !is_known() {
+            validate::tag(rule.expression.trim()).map_err(to_request_error)?;
+        }
         match rule.first_invalid_address() {
             Some(wrong) if !is_known() => Err(Error::Invalid(format!(
                 "'{wrong}' is not an IP address: enter addresses such as 10.0.0.7, separated by commas"

@@ -54,6 +54,8 @@ pub struct AppliedLocks {
 #[derive(Debug, Default)]
 struct LockTable {
     locks: HashMap<LockKey, TrackedLock>,
+    /// The earliest deadline of each lock, so that a check for expiries reads only the locks that are due.
+    deadlines: BTreeSet<(Instant, LockKey)>,
     /// Free locks whose first waiting client has not been notified yet.
     unannounced: BTreeSet<LockKey>,
 }
@@ -158,6 +160,16 @@ impl TrackedLock {
 
     /// Log indexes of this lock's leases, waits and reservations that have expired.
     fn expired_leases_and_waits(&self, now: Instant) -> impl Iterator<Item = u64> {
+        let expired = self.deadlines().filter(move |(_, deadline)| now >= *deadline);
+        expired.map(|(step, _)| step)
+    }
+
+    fn earliest_deadline(&self) -> Option<Instant> {
+        self.deadlines().map(|(_, deadline)| deadline).min()
+    }
+
+    /// The log index of each lease, wait and reservation, and the time at which it expires.
+    fn deadlines(&self) -> impl Iterator<Item = (u64, Instant)> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
         let waiters = self.lock.waiters.iter();
@@ -171,12 +183,7 @@ impl TrackedLock {
         holder
             .chain(waiters)
             .chain(offer)
-            .filter(move |(step, lasts)| {
-                self.applied_at
-                    .get(step)
-                    .is_some_and(|heard| now >= *heard + *lasts)
-            })
-            .map(|(step, _)| step)
+            .filter_map(|(step, lasts)| Some((step, self.applied_at.get(&step)?.checked_add(lasts)?)))
     }
 }
 
@@ -225,6 +232,9 @@ impl AppliedLocks {
     fn track(&self, key: LockKey, lock: Arc<Lock>) {
         let mut known = self.table.lock();
         let before = known.locks.remove(&key);
+        if let Some(deadline) = before.as_ref().and_then(TrackedLock::earliest_deadline) {
+            known.deadlines.remove(&(deadline, key.clone()));
+        }
         if lock.is_unused() {
             known.unannounced.remove(&key);
             return;
@@ -235,6 +245,9 @@ impl AppliedLocks {
             self.offered.notify_one();
         }
         let tracked = TrackedLock::new(lock, before.as_ref());
+        if let Some(deadline) = tracked.earliest_deadline() {
+            known.deadlines.insert((deadline, key.clone()));
+        }
         known.locks.insert(key, tracked);
         self.lock_created.notify_one();
     }
@@ -277,13 +290,15 @@ impl AppliedLocks {
     pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
         let now = clock::now();
         let known = self.table.lock();
-        let over = known.locks.iter();
-        let over = over.flat_map(|(key, tracked)| {
-            tracked
-                .expired_leases_and_waits(now)
-                .map(|step| (key.clone(), step))
+        let due = known
+            .deadlines
+            .iter()
+            .take_while(|(deadline, _)| now >= *deadline);
+        let expired = due.flat_map(|(_, key)| {
+            let steps = known.locks[key].expired_leases_and_waits(now);
+            steps.map(|step| (key.clone(), step))
         });
-        over.take(count).collect()
+        expired.take(count).collect()
     }
 
     /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks

@@ -72,7 +72,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let key = call.config_key()?;
     if let Some(gray) = publishing::requested_gray_version(&call.params)? {
-        call.services.configs.check_gray_rule_addresses(&key, gray)?;
+        call.services.configs.check_entered_gray_rule(&key, gray)?;
         call.services.configs.check_gray_expansion(&key, gray)?;
     }
     v3::publish(call)

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use crate::dialect::Dialect;
 use crate::handler_output::HandlerOutput;
-use crate::reply::{self, JSON_UTF8};
+use crate::reply::LazyList;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Kind, Resource};
 use domain::model::address;
@@ -81,8 +82,10 @@ fn targets_reply(
         skip: 0,
         take: usize::MAX,
     };
-    HandlerOutput::blocking(services, |services| {
-        let mut targets = Vec::new();
+    // This dialect has no envelope, and the content type with a charset that Nacos sends here.
+    HandlerOutput::streamed_list(services, Dialect::V1Config, |services, list| {
+        let mut instances_by_service = Vec::new();
+        let mut count = 0;
         for service in chosen(services) {
             // A service that was removed in the meantime has no instances.
             let Ok((_, found)) = services
@@ -92,19 +95,21 @@ fn targets_reply(
             else {
                 continue;
             };
-            if targets.len() + found.len() > TARGETS_MAX {
+            count += found.len();
+            if count > TARGETS_MAX {
                 return Err(Error::TooLarge(format!(
                     "the result has more than {TARGETS_MAX} instances: query one namespace \
                      (/prometheus/namespaceId/ID) or one service (.../service/NAME)"
                 )));
             }
-            targets.extend(
-                found
-                    .iter()
-                    .map(|(place, seen)| Target::new(&service, place, &seen.instance.metadata)),
-            );
+            instances_by_service.push((service, found));
         }
-        Ok(reply::json(JSON_UTF8, &targets))
+
+        let targets = instances_by_service.iter().flat_map(|(service, instances)| {
+            let instances = instances.iter();
+            instances.map(move |(place, seen)| Target::new(service, place, &seen.instance.metadata))
+        });
+        list.reply(LazyList(targets))
     })
 }
 

@@ -1,5 +1,6 @@
 //! Protects the MCP servers and agents of a namespace from imports and clones, which write configs one at a time.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::Configs;
@@ -194,14 +195,14 @@ impl Configs {
     /// Finds the configs that must not be cloned. Each has its name in the target, its content, and its source namespace.
     pub(super) fn hold_back_from_clone<'a>(
         &self,
-        configs: impl Iterator<Item = (&'a ConfigDescriptor, &'a str, &'a NamespaceId)>,
+        configs: impl Iterator<Item = (&'a ConfigDescriptor, Cow<'a, str>, &'a NamespaceId)>,
         target: &NamespaceId,
     ) -> HeldBack {
         let mut held = HeldConfigs::new();
         let mut copy = EntryCopy::new(target);
         for (about, content, origin) in configs {
-            copy.add(about, content, Some(origin));
-            held.extend(find_conflict(&self.state, target, about, content));
+            copy.add(about, &content, Some(origin));
+            held.extend(find_conflict(&self.state, target, about, &content));
         }
         held.extend(copy.held_configs(&[]));
         HeldBack(held)

@@ -205,7 +205,7 @@ impl StepPlanner<'_> {
             expression: &selection.rule.expression,
             priority: selection.rule.priority,
         };
-        configs.check_gray_rule_addresses(key, gray)?;
+        configs.check_entered_gray_rule(key, gray)?;
         let mut request = PublishRequest::with_attributes(
             RawConfigName::from_key(key),
             (&content).into(),

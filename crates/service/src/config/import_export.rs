@@ -5,6 +5,7 @@
 //! (`PublishPrecondition::Md5` with an MD5 that no content has), so a config that a client publishes concurrently is
 //! never lost.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -31,6 +32,9 @@ use engine::error::{Error, Result};
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;
+
+/// Size of the contents, in bytes, at which no more configs are added to those that are written concurrently.
+const WRITE_BATCH_BYTES: usize = 4 << 20;
 
 /// How existing configs are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,22 +219,28 @@ impl Configs {
             ..TransferResult::default()
         };
         let end = self.count_configs_to_write(&names, target, &mut result);
-        let mut archive = Some(archive);
         let bytes_max = self.settings.content_bytes_max;
-        for begin in (0..end).step_by(WRITE_CONCURRENCY) {
-            let places = begin..end.min(begin + WRITE_CONCURRENCY);
-            let Some(mut opened) = archive.take() else { break };
+        let mut archive = archive;
+        let mut begin = 0;
+        while begin < end {
             // Contents are unpacked on a blocking thread.
-            let read = run_blocking(move || {
-                let read: Vec<_> = places.map(|place| opened.read_config(place, bytes_max)).collect();
-                (opened, read)
+            let unpacking = run_blocking(move || {
+                let mut configs = (begin..end).map(|position| archive.read_config(position, bytes_max));
+                let batch = next_batch(&mut configs, |read| {
+                    read.as_ref().map_or(0, |(_, content)| content.len())
+                });
+                (archive, batch)
             });
-            let (opened, read) = read.await?;
-            archive = Some(opened);
-            let some = names.iter().skip(begin).zip(read);
-            let some = some.map(|(about, item)| (*about, item.map(|item| (item, None))));
-            let some: Vec<_> = some.collect();
-            self.write_batch(some.into_iter(), target, &mut result).await;
+            let batch;
+            (archive, batch) = unpacking.await?;
+
+            let batch_names = names.iter().skip(begin);
+            begin += batch.len();
+            let batch = batch_names
+                .zip(batch)
+                .map(|(about, item)| (*about, item.map(|item| (item, None))));
+            let batch: Vec<_> = batch.collect();
+            self.write_batch(batch.into_iter(), target, &mut result).await;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
@@ -247,7 +257,6 @@ impl Configs {
         target: &ImportTarget,
     ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
-        let mut originals = Vec::new();
         let mut items = Vec::new();
         let mut origins = Vec::new();
         for (id, group, data_id) in wanted {
@@ -261,34 +270,30 @@ impl Configs {
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
-            let kind = ApplicationData::of(entry.key.group(), entry.key.data_id(), &entry.attributes);
-            originals.push((kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(&entry)));
-            let content = String::from_utf8_lossy(&entry.content);
-            let moved = mcp::relocate_config_content(
-                &about.group,
-                &content,
-                Some(&entry.key.namespace_id()),
-                &target.namespace,
-            );
-            items.push((about, moved.unwrap_or_else(|| content.into_owned())));
+            items.push((about, entry));
         }
-        let copies = items.iter().zip(&origins);
-        let copies = copies.map(|((about, content), origin)| (about, content.as_str(), origin));
+        let copies = items.iter().zip(&origins).map(|((about, entry), origin)| {
+            (about, relocated_content(about, entry, &target.namespace), origin)
+        });
         let held_back = self.hold_back_from_clone(copies, &target.namespace);
         let target = &held_back.exclude_from(target);
         let sources = BTreeSet::from_iter(origins);
-        let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
-        let names: Vec<_> = names.iter().collect();
+        let names: Vec<_> = items.iter().map(|(about, _)| about).collect();
         let mut result = TransferResult {
             not_copied: self.describe_uncloned_resources(sources).await?,
             ..TransferResult::default()
         };
         let end = self.count_configs_to_write(&names, target, &mut result);
-        let mut items = items.into_iter().zip(originals);
-        for part in names.get(..end).unwrap_or_default().chunks(WRITE_CONCURRENCY) {
-            let next = part.iter().zip(items.by_ref());
-            let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
-            self.write_batch(next.into_iter(), target, &mut result).await;
+        let mut remaining = items.iter().take(end);
+        while remaining.len() > 0 {
+            let mut batch = Vec::new();
+            for (about, entry) in next_batch(&mut remaining, |(_, entry)| entry.content.len()) {
+                let content = relocated_content(about, entry, &target.namespace).into_owned();
+                let kind = ApplicationData::of(entry.key.group(), entry.key.data_id(), &entry.attributes);
+                let original = (kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(entry));
+                batch.push((about, Ok(((about.clone(), content), original))));
+            }
+            self.write_batch(batch.into_iter(), target, &mut result).await;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
@@ -452,6 +457,28 @@ impl Configs {
             Err(error) => ItemOutcome::Refused(error),
         }
     }
+}
+
+/// Takes the configs that are written concurrently: at least one, unless there are none.
+fn next_batch<T>(configs: &mut impl Iterator<Item = T>, content_bytes: impl Fn(&T) -> usize) -> Vec<T> {
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    while batch.len() < WRITE_CONCURRENCY
+        && bytes < WRITE_BATCH_BYTES
+        && let Some(config) = configs.next()
+    {
+        bytes += content_bytes(&config);
+        batch.push(config);
+    }
+    batch
+}
+
+/// The content of a config for its copy `about` in the namespace `target`.
+fn relocated_content<'a>(about: &ConfigDescriptor, entry: &'a Entry, target: &NamespaceId) -> Cow<'a, str> {
+    let content = String::from_utf8_lossy(&entry.content);
+    let source = entry.key.namespace_id();
+    let relocated = mcp::relocate_config_content(&about.group, &content, Some(&source), target);
+    relocated.map_or(content, Cow::Owned)
 }
 
 /// Adds a config to an archive. A config whose group or Data ID denotes a directory is skipped, because it would be
