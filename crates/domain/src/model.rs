@@ -27,6 +27,7 @@ mod subnet;
 mod suggestion;
 pub mod text;
 mod time;
+pub mod time_zone;
 mod url_credentials;
 pub mod validate;
 pub mod wildcard;

@@ -10,7 +10,10 @@ use super::{Exposure, Secret, Sources, value_parsers};
 use domain::access::{PasswordHash, TokenKeys};
 
 /// Default lifetime of a login token in seconds, as in Nacos.
-const TOKEN_TTL_S: u64 = 18_000;
+pub(super) const TOKEN_TTL_S: u64 = 18_000;
+/// The shortest and longest lifetime of a login token, in seconds.
+pub(super) const TOKEN_TTL_MIN_S: u64 = 60;
+pub(super) const TOKEN_TTL_MAX_S: u64 = 31_536_000;
 
 /// The server identity used in every Nacos tutorial. Accepting it would grant full access to anyone who has
 /// read a tutorial.
@@ -157,7 +160,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map(Arc::new)
             .map_err(|error| error.to_string())
     };
-    let seconds = |text: &str| value_parsers::parse_integer_in_range(text, 60, 31_536_000);
+    let seconds = |text: &str| value_parsers::parse_integer_in_range(text, TOKEN_TTL_MIN_S, TOKEN_TTL_MAX_S);
     let strong_passwords = sources
         .read_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);

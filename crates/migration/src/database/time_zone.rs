@@ -1,8 +1,8 @@
 //! The time zone of a Nacos database. Its columns contain local times in the zone of the JDBC URL, which often differs
 //! from the zone of the database server.
 
+use domain::model::time_zone::parse_time_zone;
 use jiff::Timestamp;
-use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::TimeZone;
 
 /// A named time zone or a fixed UTC offset.
@@ -12,24 +12,8 @@ pub struct Zone(pub(crate) TimeZone);
 impl std::str::FromStr for Zone {
     type Err = String;
 
-    /// Accepts `Asia/Shanghai`, `+08:00`, and the `GMT+8` and `GMT%2B8` of JDBC URLs.
     fn from_str(text: &str) -> Result<Zone, String> {
-        let decoded = text.replace("%2B", "+").replace("%2F", "/");
-        let offset = decoded.strip_prefix("GMT").or(decoded.strip_prefix("UTC"));
-        let name = match offset
-            .filter(|offset| offset.starts_with(['+', '-']))
-            .map(|offset| offset.split_at(1))
-        {
-            Some((sign, time)) if time.split(':').next().is_some_and(|hours| hours.len() == 1) => {
-                format!("{sign}0{time}")
-            }
-            Some((sign, time)) => format!("{sign}{time}"),
-            None => decoded,
-        };
-        let zone = DateTimeParser::new().parse_time_zone(name).map(Zone);
-        zone.map_err(|_cause| {
-            format!("invalid time zone {text}: use a name such as Asia/Shanghai, or an offset such as +08:00")
-        })
+        parse_time_zone(text).map(Zone)
     }
 }
 

@@ -8,11 +8,14 @@ use std::io::ErrorKind;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::properties::{Properties, Property, ReadFile};
+use crate::settings::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S, TOKEN_TTL_S};
 use crate::settings::{GRPC_PORT_OFFSET, Sources, value_parsers};
 use domain::model::address::split_host_port;
+use domain::model::time_zone::parse_time_zone;
 
 /// The origin of the defaults of this mode.
 pub(in crate::settings) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
+const TOKEN_LIFETIME_SETTING: &str = "RNACOS_API_LOGIN_TIMEOUT";
 const GUIDE: &str = "docs/guides/migrate-from-docker-compose.md";
 const CHART_GUIDE: &str = "docs/operations/kubernetes.md#migrate-from-the-nacos-chart";
 
@@ -27,7 +30,7 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
     ("RNACOS_ENABLE_OPEN_API_AUTH", &["nacos.core.auth.enabled"]),
     ("RNACOS_ENABLE_ADMIN_AUTH", &["nacos.core.auth.admin.enabled"]),
     (
-        "RNACOS_API_LOGIN_TIMEOUT",
+        TOKEN_LIFETIME_SETTING,
         &[
             "nacos.plugin.auth.nacos.token.expire.seconds",
             "nacos.core.auth.plugin.nacos.token.expire.seconds",
@@ -96,7 +99,11 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
         if let Some(Property { value, origin }) =
             nacos.get(names).filter(|it| !it.value.starts_with("tcp://"))
         {
-            sources.adopt(setting, &value, &origin);
+            if *setting == TOKEN_LIFETIME_SETTING {
+                adopt_token_lifetime(sources, &value, &origin);
+            } else {
+                sources.adopt(setting, &value, &origin);
+            }
         }
     }
     let is_taken = [
@@ -349,14 +356,39 @@ fn adopt_mysql(sources: &mut Sources, nacos: &Properties, url: Option<Property>)
         &origin,
     );
     if let Some(zone) = parameter("serverTimezone") {
-        // CTT is Java's abbreviation.
-        sources.adopt(
-            "RNACOS_INIT_DATA_TIMEZONE",
-            if zone == "CTT" { "Asia/Shanghai" } else { &zone },
-            &origin,
-        );
+        adopt_time_zone(sources, &zone, &origin);
     }
     Ok(())
+}
+
+/// The zone affects only the times in the history, so one that only Java understands does not prevent the start.
+fn adopt_time_zone(sources: &mut Sources, zone: &str, origin: &str) {
+    const SETTING: &str = "RNACOS_INIT_DATA_TIMEZONE";
+    // CTT is Java's abbreviation.
+    let zone = if zone == "CTT" { "Asia/Shanghai" } else { zone };
+    if parse_time_zone(zone).is_ok() {
+        sources.adopt(SETTING, zone, origin);
+    } else if !sources.is_set(SETTING) {
+        sources.warn_once(format!(
+            "serverTimezone={zone} ({origin}) is not a known time zone, so the times in the imported history are read \
+             in the zone of the database server: to choose another, set {SETTING}, such as Asia/Shanghai"
+        ));
+    }
+}
+
+/// Replaces a lifetime of tokens that is not allowed here with the nearest one that is, or else with the default.
+fn adopt_token_lifetime(sources: &mut Sources, value: &str, origin: &str) {
+    let requested = value.trim().parse::<u64>().ok().filter(|seconds| *seconds > 0);
+    let seconds = requested.map_or(TOKEN_TTL_S, |seconds| {
+        seconds.clamp(TOKEN_TTL_MIN_S, TOKEN_TTL_MAX_S)
+    });
+    if requested != Some(seconds) && !sources.is_set(TOKEN_LIFETIME_SETTING) {
+        sources.warn_once(format!(
+            "the token lifetime {value} ({origin}) is not from {TOKEN_TTL_MIN_S} to {TOKEN_TTL_MAX_S} seconds, so \
+             tokens are valid for {seconds} seconds: to choose another, set {TOKEN_LIFETIME_SETTING}"
+        ));
+    }
+    sources.adopt(TOKEN_LIFETIME_SETTING, &seconds.to_string(), origin);
 }
 
 #[cfg(test)]

@@ -125,6 +125,37 @@ fn url_without_a_platform_is_used_only_in_cluster_mode() {
 }
 
 #[test]
+fn unknown_time_zone_is_a_warning() {
+    let loaded = load_open("DB_URL_0=jdbc:mysql://db/n?serverTimezone=CST", &[VOLUME]);
+    assert!(
+        loaded.printed.contains("serverTimezone=CST"),
+        "{}",
+        loaded.printed
+    );
+    assert_eq!(loaded.settings.storage.initial_data.unwrap().time_zone, None);
+}
+
+#[test]
+fn token_lifetime_that_is_not_allowed_is_replaced_with_a_warning() {
+    for (value, seconds) in [
+        ("30", 60),
+        ("999999999", 31_536_000),
+        ("-1", 18_000),
+        ("5h", 18_000),
+    ] {
+        let printed = load_open(&format!("NACOS_AUTH_TOKEN_EXPIRE_SECONDS={value}"), &[VOLUME]).printed;
+        assert!(
+            printed.contains(&format!("RNACOS_API_LOGIN_TIMEOUT={seconds}")),
+            "{printed}"
+        );
+        assert!(
+            printed.contains(&format!("valid for {seconds} seconds")),
+            "{printed}"
+        );
+    }
+}
+
+#[test]
 fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
     let refusal = |variables: &str, files: &[_]| load_open(variables, files).settings.cluster.start_refusal;
     let derby = ("derby-data", "");
