@@ -267,8 +267,7 @@ fn parse_manifest_rows(
             }
             Event::MappingEnd | Event::SequenceEnd => {
                 if depth == 3 {
-                    let (path, about) = parse_row(std::mem::take(&mut row))
-                        .ok_or("a config is missing its dataId or group")?;
+                    let (path, about) = parse_row(std::mem::take(&mut row))?;
                     let other = rows.insert(path.clone(), about.clone());
                     if other.is_some_and(|other| other != about) {
                         return Err(format!("{path} is listed twice, with different fields"));
@@ -310,14 +309,15 @@ fn decode_binary_scalar(value: &str) -> Option<String> {
 }
 
 /// Converts a manifest row into a config and the path of its entry.
-fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescriptor)> {
+fn parse_row(mut row: BTreeMap<String, String>) -> Result<(String, ConfigDescriptor), String> {
     let mut text = |name: &str| row.remove(name).map(String::into_boxed_str);
     let named = |text: Option<Box<str>>| text.filter(|text| !text.trim().is_empty()).map(String::from);
-    let group = named(text("group"))?;
-    let data_id = named(text("dataId"))?;
+    let unnamed = "a config is missing its dataId or group";
+    let group = named(text("group")).ok_or(unnamed)?;
+    let data_id = named(text("dataId")).ok_or(unnamed)?;
     let path = text("file").map_or_else(|| paths::standard_entry_path(&group, &data_id), String::from);
     let attributes = Attributes {
-        kind: parse_config_type(&text("type").unwrap_or_default(), &data_id),
+        kind: parse_config_type(&text("type").unwrap_or_default(), &data_id)?,
         app_name: text("appName").unwrap_or_default(),
         tags: Attributes::parse_tags(&text("configTags").unwrap_or_default()),
         description: text("desc"),
@@ -332,19 +332,23 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescrip
         data_id,
         attributes,
     };
-    Some((path, about))
+    Ok((path, about))
 }
 
-/// Parses a config type. Also accepts file extensions such as `yml`. A missing or unknown type is inferred from the
-/// Data ID.
-fn parse_config_type(name: &str, data_id: &str) -> ConfigType {
+/// Parses a config type. Also accepts file extensions such as `yml`. A missing type is inferred from the Data ID.
+fn parse_config_type(name: &str, data_id: &str) -> Result<ConfigType, String> {
     let name = name.trim().to_ascii_lowercase();
+    if name.is_empty() {
+        return Ok(ConfigType::from_file_name(data_id));
+    }
     if let Some(known) = ConfigType::ALL.into_iter().find(|kind| kind.as_str() == name) {
-        return known;
+        return Ok(known);
     }
     match ConfigType::from_file_name(&format!(".{name}")) {
-        ConfigType::Text if name != "txt" => ConfigType::from_file_name(data_id),
-        kind => kind,
+        ConfigType::Text if name != "txt" => Err(format!(
+            "{data_id} has the unknown type {name:?}; use text, json, xml, yaml, html, properties or toml"
+        )),
+        kind => Ok(kind),
     }
 }
 

@@ -399,7 +399,7 @@ fn utf_16_manifest_is_read() {
 
 #[test]
 fn type_parsing_is_lenient() {
-    let kinds = ["yml", "YAML", "'yml '", "htm", "nosuch", "''"];
+    let kinds = ["yml", "YAML", "'yml '", "htm", "''"];
     let list: String = kinds
         .iter()
         .enumerate()
@@ -416,7 +416,7 @@ fn type_parsing_is_lenient() {
         .iter()
         .map(|(about, _)| about.attributes.kind.as_str())
         .collect();
-    assert_eq!(read, ["yaml", "yaml", "yaml", "html", "json", "json"]);
+    assert_eq!(read, ["yaml", "yaml", "yaml", "html", "json"]);
 }
 
 #[test]
