@@ -85,11 +85,34 @@ impl Client {
         if !self.is_v1_only {
             return Ok(Vec::new());
         }
-        let found = self.get_v1_beta(key).await?;
+        let found = match self.get_v1_beta(key).await {
+            Err(ClientError::Refused(_)) if self.cannot_read_beta_versions(key).await? => {
+                return Ok(Vec::new());
+            }
+            found => found?,
+        };
         match self.key_in_public_tenant(key).await? {
             Some(key) if found.is_empty() => self.get_v1_beta(key).await,
             _ => Ok(found),
         }
+    }
+
+    /// Whether the server is a Nacos 2.5 cluster on Derby. It fails every read of a gray version, so its clients never
+    /// get one.
+    async fn cannot_read_beta_versions(&mut self, key: ResourceKey<'_>) -> Result<bool> {
+        let state = self.fetch_server_state().await?;
+        let field = |name| first_field_as_string(&state, &[name]);
+        let may_use_derby = ["", "derby"].contains(&field("datasource_platform").as_str());
+        if !field("version").starts_with("2.5.") || field("startup_mode") != "cluster" || !may_use_derby {
+            return Ok(false);
+        }
+
+        // A cluster on MySQL may not report its database either. Rule out an outage of that database.
+        self.config_count(key.0).await?;
+        Ok(matches!(
+            self.get_v1_beta(key).await,
+            Err(ClientError::Refused(_))
+        ))
     }
 
     async fn get_v1_beta(&mut self, key: ResourceKey<'_>) -> Result<Vec<RemoteGrayVersion>> {

@@ -236,7 +236,7 @@ impl Client {
     }
 
     /// Version and settings that the server reports. Empty for r-nacos, and if the user does not have the permission.
-    async fn fetch_server_state(&mut self) -> Result<Value> {
+    pub(super) async fn fetch_server_state(&mut self) -> Result<Value> {
         let state = match self.request_v3(Method::GET, "/v3/admin/core/state", &[]).await {
             Ok(None) => {
                 self.request_v1_json(Method::GET, "/v1/console/server/state", &[])
