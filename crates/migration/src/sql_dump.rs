@@ -38,6 +38,9 @@ const STATEMENT_BYTES_MAX: usize = 64 << 20;
 /// Maximum number of rows that a dump writes to Nacos tables.
 const ROWS_MAX: usize = 20_000_000;
 
+const DIALECT_ADVICE: &str = "only dumps of MySQL and MariaDB are supported: for PostgreSQL or another database, use \
+    `rnacos import nacos URL`";
+
 #[derive(Debug)]
 enum Fault {
     /// The rest of the file cannot be read.
@@ -55,6 +58,10 @@ impl Fault {
 
     fn statement(reason: &str) -> Fault {
         Fault::Statement(reason.to_owned())
+    }
+
+    fn other_dialect(evidence: &str) -> Fault {
+        Fault::File(format!("{evidence}; {DIALECT_ADVICE}"))
     }
 
     fn too_large() -> Fault {

@@ -1,7 +1,7 @@
 //! Splits a dump into statements and tokens, as the MySQL client and server do together.
 
 use super::input::{Input, LOOKAHEAD_BYTES};
-use super::{Fault, Parsed, STATEMENT_BYTES_MAX};
+use super::{DIALECT_ADVICE, Fault, Parsed, STATEMENT_BYTES_MAX};
 
 /// `mariadb-dump` uses this version for a comment that only its client executes.
 const CLIENT_COMMENT: &[u8] = b"/*M!999999";
@@ -32,6 +32,8 @@ pub(super) struct Lexer<'a> {
     pub(super) ends_with_line: bool,
     pub(super) has_backslash_escapes: bool,
     pub(super) has_ansi_quotes: bool,
+    /// The strings of the current statement or row that have escape sequences, as other databases would read them.
+    pub(super) verbatim_strings: Vec<Vec<u8>>,
 }
 
 impl Lexer<'_> {
@@ -47,6 +49,7 @@ impl Lexer<'_> {
             ends_with_line: false,
             has_backslash_escapes: true,
             has_ansi_quotes: false,
+            verbatim_strings: Vec::new(),
         }
     }
 
@@ -54,6 +57,7 @@ impl Lexer<'_> {
     pub(super) fn begin_statement(&mut self) -> Parsed<bool> {
         loop {
             (self.peeked, self.statement_offset, self.ends_with_line) = (None, self.input.offset, false);
+            self.verbatim_strings.clear();
             self.read_while(|byte| byte.is_ascii_whitespace())?;
             self.statement_line = self.input.line;
             self.skip_blanks()?;
@@ -192,6 +196,9 @@ impl Lexer<'_> {
             match self.input.peek()? {
                 [b'#', ..] | [b'-', b'-'] | [b'-', b'-', ..=b' ' | b'-', ..] => {
                     let comment = self.read_line()?;
+                    if comment.starts_with(b"-- PostgreSQL database dump") {
+                        return Err(Fault::other_dialect("this is a PostgreSQL dump"));
+                    }
                     self.expects_footer |=
                         comment.starts_with(b"-- MySQL dump 1") || comment.starts_with(b"-- MariaDB dump 1");
                     self.expects_footer &= !comment.starts_with(b"-- Dump completed");
@@ -221,24 +228,30 @@ impl Lexer<'_> {
 
     fn read_quoted(&mut self, quote: u8, has_escapes: bool) -> Parsed<Vec<u8>> {
         let mut text = Vec::new();
+        let mut verbatim = Vec::new();
+        // The length of the part of `text` that `verbatim` covers.
+        let mut covered = 0;
         loop {
             self.append_while(&mut text, |byte| byte != quote && byte != b'\\' && byte != b'\r')?;
             match self.read_byte()? {
-                b'\\' if has_escapes => match self.read_byte()? {
-                    b'0' => text.push(0),
-                    b'b' => text.push(8),
-                    b'n' => text.push(b'\n'),
-                    b'r' => text.push(b'\r'),
-                    b't' => text.push(b'\t'),
-                    b'Z' => text.push(26),
-                    wildcard @ (b'%' | b'_') => text.extend([b'\\', wildcard]),
-                    other => text.push(other),
-                },
+                b'\\' if has_escapes => {
+                    let escaped = self.read_byte()?;
+                    verbatim.extend_from_slice(&text[covered..]);
+                    verbatim.extend([b'\\', escaped]);
+                    push_escaped(&mut text, escaped);
+                    covered = text.len();
+                }
                 other if other != quote => text.push(other),
                 _ if self.input.peek()?.first() == Some(&quote) => text.push(self.read_byte()?),
-                _ => return Ok(text),
+                _ => break,
             }
         }
+
+        if covered > 0 {
+            verbatim.extend_from_slice(&text[covered..]);
+            self.verbatim_strings.push(verbatim);
+        }
+        Ok(text)
     }
 
     /// Like the MySQL client, reads CRLF as LF, even in strings.
@@ -284,6 +297,20 @@ impl Lexer<'_> {
     }
 }
 
+/// Appends the meaning of the byte after a backslash.
+fn push_escaped(text: &mut Vec<u8>, escaped: u8) {
+    match escaped {
+        b'0' => text.push(0),
+        b'b' => text.push(8),
+        b'n' => text.push(b'\n'),
+        b'r' => text.push(b'\r'),
+        b't' => text.push(b'\t'),
+        b'Z' => text.push(26),
+        b'%' | b'_' => text.extend([b'\\', escaped]),
+        other => text.push(other),
+    }
+}
+
 impl Token {
     /// The error for this token. It never quotes a string, which may be a password.
     pub(super) fn unsupported(&self) -> Fault {
@@ -294,7 +321,8 @@ impl Token {
             Token::End => ";".to_owned(),
         };
         Fault::Statement(format!(
-            "unsupported SQL at `{token}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`"
+            "unsupported SQL at `{token}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`; \
+             {DIALECT_ADVICE}"
         ))
     }
 }

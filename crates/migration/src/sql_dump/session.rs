@@ -194,6 +194,9 @@ impl<'a> Session<'a> {
             self.lexer.accept(".")?;
             let name = match self.lexer.name()?.trim_start_matches("@@") {
                 "names" | "set" | "charset" => "character_set_client".to_owned(),
+                "standard_conforming_strings" | "client_encoding" | "search_path" => {
+                    return Err(Fault::other_dialect("this is a PostgreSQL dump"));
+                }
                 "statement" => return self.reject_nacos_tables("set", ""),
                 name => name.to_owned(),
             };

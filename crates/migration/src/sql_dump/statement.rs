@@ -1,5 +1,7 @@
 //! Executes the part of a statement that follows the name of a Nacos table.
 
+use domain::model::Md5;
+
 use super::expression::{Collation, Expression, Value, Variables, check_size, parse_integer};
 use super::lexer::{Lexer, Token};
 use super::table::{Column, DEFINITIONS_MAX, OnDuplicate, RowFile, Table};
@@ -152,6 +154,7 @@ impl TableStatement<'_, '_> {
         }
         loop {
             let mut row = self.values(&columns)?;
+            self.check_escapes(&row)?;
             if let Some(column) = self.table.id_column().filter(|_| !keeps_zero_id) {
                 row[column].take_if(|id| id == "0");
             }
@@ -160,6 +163,29 @@ impl TableStatement<'_, '_> {
                 return Ok(());
             }
         }
+    }
+
+    /// Fails if the `md5` column proves that the backslashes in the content of a row are not escape characters.
+    fn check_escapes(&mut self, row: &[Value]) -> Parsed<()> {
+        let strings = std::mem::take(&mut self.lexer.verbatim_strings);
+        let column = |name| row[self.table.position(name)?].as_deref();
+        let Some((md5, content)) = column("md5").and_then(Md5::from_hex).zip(column("content")) else {
+            return Ok(());
+        };
+        if strings.is_empty() || md5 == Md5::of(content.as_bytes()) {
+            return Ok(());
+        }
+
+        for verbatim in strings {
+            // The lexer has read CRLF as LF.
+            let with_crlf = String::from_utf8_lossy(&verbatim).replace('\n', "\r\n");
+            if md5 == Md5::of(&verbatim) || md5 == Md5::of(with_crlf.as_bytes()) {
+                return Err(Fault::other_dialect(
+                    "the column md5 shows that backslashes are not escape characters in this file",
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn values(&mut self, columns: &[usize]) -> Parsed<Vec<Value>> {
