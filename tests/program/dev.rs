@@ -176,9 +176,11 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 fn config_that_refers_to_a_secret_is_not_loaded() {
     let project = ProjectDir::new();
     project.write("configs/DEFAULT_GROUP/db.yaml", "password: ${rnacos.secret.db}");
-    let zip = support::http::build_zip(&[("g/old.yaml", b"password: ${rnacos.secret.db}")]);
-    fs::write(project.0.path().join("nacos.zip"), zip).expect("a file");
-    let command = "dev --load configs --load old=nacos.zip --free-ports --json";
+    project.write(
+        "nacos.sql",
+        "INSERT INTO config_info (data_id, group_id, content) VALUES ('old.yaml', 'g', 'password: ${rnacos.secret.db}');",
+    );
+    let command = "dev --load configs --load nacos.sql --free-ports --json";
     let mut server = spawn_dev_server(&mut project.rnacos_command(command));
     let address = read_server_address(&mut server);
     let listed = project.run_ok(&format!("config ls --url http://{address}"));

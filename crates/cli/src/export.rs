@@ -20,12 +20,10 @@ use self::secrets::SecretFilter;
 use self::sync_bases::ExportBase;
 use self::synced::{Clients, SyncedExport};
 use self::target::TargetRegistry;
-use crate::arguments::import::{
-    ConflictPolicyArg, ExportCommand, ExportSecretsArgs, MigrationOptions, RemoteRegistryArgs,
-};
-use crate::import::report::{output, print_conflicts};
+use crate::arguments::import::{ExportCommand, ExportSecretsArgs, MigrationOptions, RemoteRegistryArgs};
+use crate::import::report::{add_failed_check, output};
 use crate::import::sources::{remote_credentials, remote_registry_route};
-use crate::import::{config_md5s, finish_report, ignore_closed_channel};
+use crate::import::{MD5_CHECK, config_md5s, finish_report, ignore_closed_channel};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
@@ -33,11 +31,13 @@ use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
+use migration::difference::DifferenceRule;
 use migration::item::{Item, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
-use migration::report::Report;
+use migration::notice::Topic;
+use migration::report::{ItemImportResult, Outcome, Report};
 use migration::skipped_data;
-use migration::sync::RemoteRegistry;
+use migration::sync::{RemoteRegistry, sync_key};
 
 /// Maximum number of items that have been read but not yet processed.
 const READ_AHEAD_ITEMS: usize = 64;
@@ -201,7 +201,7 @@ async fn export_to_registry(
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, options).await?;
-    if !base.exists() && !options.ignore_base && options.policy == ConflictPolicyArg::Overwrite {
+    if !base.exists() && !options.ignore_base && options.overwrites() {
         print_error(
             "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
              differ are overwritten, even if they are newer",
@@ -215,7 +215,7 @@ async fn export_to_registry(
         kind,
     )
     .await?;
-    if options.policy == ConflictPolicyArg::Abort {
+    if options.aborts_on_conflict() {
         let dry_run_report =
             copy_items_to_target(&base, &mut target, options, pruning, secrets, true).await?;
         if options.dry_run || dry_run_report.has_conflicts_or_rejections() || dry_run_report.is_incomplete() {
@@ -234,16 +234,18 @@ async fn export_to_registry(
                 is_failure: false,
             });
         }
-        compare_configs(&mut target.clients.target, &mut report)
-            .await
-            .inspect_err(|_| print_conflicts(&report))?;
+        if report.abort_reason.is_none()
+            && let Err(error) = compare_configs(&mut target.clients.target, &mut report).await
+        {
+            add_failed_check(&mut report, MD5_CHECK, &error);
+        }
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, options.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 /// Compares the configs listed in the export report with the configs in the target registry.
-async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
+async fn compare_configs(client: &mut Client, report: &mut Report) -> client::Result<()> {
     let mut target_md5s = config_md5s(client, report).await?;
     // The config list can show the MD5 of the ciphertext or an outdated MD5, so encrypted and mismatched configs are
     // read individually.
@@ -253,7 +255,7 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
         }
         match client.get_config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(target_md5s.insert(name.clone(), md5.clone())),
-            Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+            Err(error @ ClientError::Unreachable(_)) => return Err(error),
             _ => drop(target_md5s.remove(name)),
         }
     }
@@ -278,7 +280,7 @@ async fn copy_items_to_target(
         product: target.product,
         info: target.info.clone(),
         remote: RemoteRegistry::new(target.product, &target.info),
-        overwrites: options.policy == ConflictPolicyArg::Overwrite,
+        overwrites: options.overwrites(),
         ignores_base: options.ignore_base,
         dry_run,
     };
@@ -293,7 +295,11 @@ async fn copy_items_to_target(
         ignore_closed_channel(read_result)
     };
     let mut local_items = LocalItems::default();
-    let mut report = Report::default();
+    let mut report = Report::with_rule(DifferenceRule {
+        // If the target has lost all its data, the export must not skip its items and report success.
+        distrusts_target: base.is_remote_emptied,
+        ..options.difference_rule()
+    });
     let writing = write_items(receiver, target, pass, &mut local_items, secrets, &mut report);
     let (read_result, mut write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
     if read_result.is_ok() && write_result.is_ok() {
@@ -316,8 +322,7 @@ async fn copy_items_to_target(
         .await;
     }
     base.store_remaining(&mut target.clients.source).await;
-    write_result.inspect_err(|_| print_conflicts(&report))?;
-    finish_report(read_result, report)
+    finish_report(write_result.and(read_result), report)
 }
 
 async fn write_items(
@@ -335,7 +340,8 @@ async fn write_items(
                 local_items.is_incomplete |= skipped.is_failure;
                 report.add_skipped(skipped);
             }
-            SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
+            SourceEvent::Notice(topic @ Topic::OfflineInstances, name) => report.notices.add(topic, name),
+            SourceEvent::Configs(_) | SourceEvent::Notice(..) | SourceEvent::Listed(_) => continue,
             // An import by 0.7 can have copied the marker.
             SourceEvent::Item(item) if item.is_sync_marker() => continue,
             SourceEvent::Item(item) => {
@@ -353,7 +359,14 @@ async fn write_items(
                     Item::Gray(gray) => !gray.config.attributes.secret_versions.is_empty(),
                     _ => false,
                 };
+                let was_synced = sync_key(&item).is_some_and(|key| pass.base.has_synced(&key));
+                let label = item.label();
                 let Some(item) = secrets.apply(item, report).await? else {
+                    if was_synced {
+                        let reason =
+                            "the target may keep an earlier version; use --resolve-secrets to replace it";
+                        report.add(label, ItemImportResult::new(Outcome::Kept, reason));
+                    }
                     continue;
                 };
                 if let Item::Config(config) = &item {

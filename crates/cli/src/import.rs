@@ -10,28 +10,39 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::sync::mpsc::{self, Receiver};
 
-use self::report::{output, print_conflicts};
+use self::report::{add_failed_check, output};
 use self::sources::ImportOrigin;
-use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
+use crate::arguments::import::{ImportCommand, MigrationOptions};
 use crate::last_synced::{self, NamedRegistry};
-use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
-use client::{Client, ClientError};
+use client::{Client, ClientError, Reason};
 use domain::follow::{RegistryId, resembling_registries};
+use domain::model::validate;
 use engine::settings::Settings;
+use migration::account_batches;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
-use migration::report::{ImportResultsJson, ItemImportResult, Outcome, Report};
+use migration::report::{ImportResultsJson, ItemImportResult, Outcome, Report, UNCONFIRMED_REASON};
 use migration::source::SourceError;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
 /// The largest request that the server accepts. A large item has a request of its own.
 const REQUEST_BYTES_MAX: usize = 32 << 20;
-/// Number of attempts for a request. A new leader is elected within two seconds.
+/// Number of attempts for a request that was not executed. A new leader is elected within two seconds.
 const REQUEST_ATTEMPTS_MAX: u32 = 5;
+
+/// The names of the final checks in a report.
+pub(crate) const MD5_CHECK: &str = "comparison of the MD5s";
+pub(crate) const TARGET_ONLY_CHECK: &str = "scan for items that exist only in the target registry";
+
+/// The results of a request, and the failure that has interrupted it.
+struct SentBatch {
+    results: Vec<ItemImportResult>,
+    interruption: Option<Failure>,
+}
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
     let (origin, how, filter) = source_and_options(command)?;
@@ -57,13 +68,13 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         satisfied_topics: Vec::new(),
     };
     if import.filter.includes_users() {
-        Box::pin(import.check_administrators(&origin, how.policy)).await?;
+        Box::pin(import.check_administrators(&origin, &how)).await?;
     }
     // A zip file is often an export for another environment, so it has no sync base.
     if !matches!(origin, ImportOrigin::Zip { .. }) {
         import.select_base(&origin, &how).await?;
     }
-    if how.policy == ConflictPolicyArg::Abort {
+    if how.aborts_on_conflict() {
         let planned = import.import_all(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
@@ -71,53 +82,14 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         }
     }
     let mut report = import.import_all(&origin, &how, how.dry_run).await?;
-    let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
-    if is_whole || !how.dry_run {
-        let here = match config_md5s(&mut import.client, &report).await {
-            // An imported administrator closes the admin API to this command.
-            Err(ClientError::NotAllowed(reason)) if !how.dry_run => {
-                warn(format_args!(
-                    "the imported configs were not compared with the source: {reason}"
-                ));
-                return Ok(
-                    output(&report, context.json, false).with_failure_exit_code(report.is_incomplete())
-                );
-            }
-            listed => listed.inspect_err(|_| print_conflicts(&report))?,
-        };
-        if !how.dry_run {
-            report.compare_with_target(|name| here.get(name));
-        }
-        if is_whole {
-            report.add_target_only_configs(here.into_keys());
-            let instances = persistent_instance_labels(&mut import.client, &report).await;
-            let instances = instances.inspect_err(|_| print_conflicts(&report))?;
-            report.add_target_only_instances(instances);
+    if !how.dry_run && report.abort_reason.is_none() {
+        match config_md5s(&mut import.client, &report).await {
+            Ok(here) => report.compare_with_target(|name| here.get(name)),
+            Err(error) => add_failed_check(&mut report, MD5_CHECK, &error),
         }
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
-}
-
-/// The server's persistent instances in the namespaces that were read from the source.
-async fn persistent_instance_labels(client: &mut Client, report: &Report) -> Result<Vec<String>, Failure> {
-    let mut labels = Vec::new();
-    for namespace in &report.namespaces {
-        let listed = client
-            .all_services(namespace_or_public(namespace), client::Product::Own)
-            .await?;
-        for instance in listed.instances {
-            if instance.ephemeral == Some(false) {
-                let service = ItemName::new(namespace, &instance.group, &instance.service);
-                labels.push(migration::item::instance_label(
-                    &service,
-                    &instance.ip,
-                    instance.port,
-                ));
-            }
-        }
-    }
-    Ok(labels)
 }
 
 /// Extracts the source, the options and the item filter from the command.
@@ -194,21 +166,19 @@ impl Import {
     async fn check_administrators(
         &mut self,
         origin: &ImportOrigin,
-        policy: ConflictPolicyArg,
+        how: &MigrationOptions,
     ) -> Result<(), Failure> {
-        let administrators = origin.administrators().await?;
-        if !administrators.is_empty() {
-            self.send(administrators, &self.batch_params(policy, true))
-                .await?;
+        let params = self.batch_params(how, true);
+        for batch in account_batches::split(origin.administrators().await?, true) {
+            if let Some(failure) = self.send(batch, &params).await?.interruption {
+                return Err(failure);
+            }
         }
         Ok(())
     }
 
-    fn batch_params(&self, policy: ConflictPolicyArg, dry_run: bool) -> [(&'static str, &'static str); 3] {
-        let policy = match policy {
-            ConflictPolicyArg::Overwrite => "OVERWRITE",
-            ConflictPolicyArg::Abort | ConflictPolicyArg::Skip => "SKIP",
-        };
+    fn batch_params(&self, how: &MigrationOptions, dry_run: bool) -> [(&'static str, &'static str); 3] {
+        let policy = if how.overwrites() { "OVERWRITE" } else { "SKIP" };
         [
             ("policy", policy),
             ("ignoreBase", if self.ignores_base { "true" } else { "false" }),
@@ -249,31 +219,46 @@ impl Import {
         how: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Report, Failure> {
+        // Read first: an item that a running sync copies in the meantime would look as if the source had deleted it.
+        let inventory = if self.registry.address.is_empty() {
+            None
+        } else {
+            Some(self.registry.inventory(&mut self.client).await)
+        };
+
         let (sender, receiver) = mpsc::channel(origin.read_ahead_items());
         let wanted = self.filter.clone();
-        let taking = self.import_items(receiver, how.policy, dry_run);
+        let mut intake = ImportBatcher::new(wanted.clone(), Report::with_rule(how.difference_rule()));
+        let taking = self.import_items(receiver, &mut intake, how, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server rejects the import, the task that reads the source only sees a closed channel, so the server's
         // error is checked first.
         let advice = "relax the approval rule first, and restore it after the import";
-        finish_report(
-            read,
-            taken.map_err(|failure| crate::error_hints::replace_propose_hint(failure, advice))?,
-        )
+        let taken = taken.map_err(|failure| crate::error_hints::replace_propose_hint(failure, advice));
+        let copied = taken.and(read);
+
+        match inventory.filter(|_| copied.is_ok()) {
+            Some(Ok(inventory)) => {
+                intake.report_missing_items(&inventory, matches!(origin, ImportOrigin::LiveServer(..)));
+            }
+            Some(Err(error)) => add_failed_check(&mut intake.report, TARGET_ONLY_CHECK, &error),
+            None => {}
+        }
+        finish_report(copied, intake.report)
     }
 
     async fn import_items(
         &mut self,
         mut found: Receiver<SourceEvent>,
-        policy: ConflictPolicyArg,
+        intake: &mut ImportBatcher,
+        how: &MigrationOptions,
         dry_run: bool,
-    ) -> Result<Report, Failure> {
+    ) -> Result<(), Failure> {
         let progress = Progress::new(None, Unit::Items);
-        let mut intake = ImportBatcher::new(self.filter.clone(), Report::default());
-        let how = self.batch_params(policy, dry_run);
+        let how = self.batch_params(how, dry_run);
         // While the server writes a batch, the next one is read.
         let (batches, full) = mpsc::channel(1);
-        let taken = &mut intake;
+        let taken = &mut *intake;
         let reading = async move {
             while let Some(found) = found.recv().await {
                 let is_item = matches!(found, SourceEvent::Item(_));
@@ -286,7 +271,7 @@ impl Import {
                     progress.increment();
                 }
             }
-            for batch in taken.flush_remaining() {
+            for batch in taken.flush_remaining(dry_run) {
                 if batches.send(batch).await.is_err() {
                     return;
                 }
@@ -297,9 +282,8 @@ impl Import {
         for (shown, results) in written {
             intake.record_results(shown, results);
         }
-        sent.inspect_err(|_| print_conflicts(&intake.report))?;
         intake.report.notices.remove(&self.satisfied_topics);
-        Ok(intake.report)
+        sent
     }
 
     /// Sends batches until there are no more. Collects the names and results of all items.
@@ -311,20 +295,25 @@ impl Import {
     ) -> Result<(), Failure> {
         while let Some(batch) = batches.recv().await {
             let (items, shown) = batch.into_parts();
-            written.push((shown, self.send(items, how).await?));
+            let sent = self.send(items, how).await?;
+            written.push((shown, sent.results));
+            if let Some(failure) = sent.interruption {
+                return Err(failure);
+            }
         }
         Ok(())
     }
 
-    async fn send(
-        &mut self,
-        items: Vec<Item>,
-        how: &[(&str, &str)],
-    ) -> Result<Vec<ItemImportResult>, Failure> {
+    /// Sends one batch. An error means that the server has not executed it.
+    async fn send(&mut self, items: Vec<Item>, how: &[(&str, &str)]) -> Result<SentBatch, Failure> {
         let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
+        let refuse_all = |reason: &str, interruption| SentBatch {
+            results: vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
+            interruption,
+        };
         if json.len() > REQUEST_BYTES_MAX {
             let reason = format!("the item is too large ({} MiB)", json.len() >> 20);
-            return Ok(vec![ItemImportResult::new(Outcome::Refused, reason); items.len()]);
+            return Ok(refuse_all(&reason, None));
         }
         let params = [
             how,
@@ -341,7 +330,13 @@ impl Import {
                 .await
             {
                 Ok(response) => break response,
-                // Retrying is safe: items that were already written are now reported as equal.
+                // A second attempt would report the items that this one has written as unchanged.
+                Err(error @ ClientError::Unreachable(_))
+                    if error.reason() != Some(Reason::ConnectionFailed)
+                        && !how.contains(&("dryRun", "true")) =>
+                {
+                    return Ok(refuse_all(UNCONFIRMED_REASON, Some(error.into())));
+                }
                 Err(error) if attempt == REQUEST_ATTEMPTS_MAX || !error.is_transient() => {
                     return Err(error.into());
                 }
@@ -356,19 +351,22 @@ impl Import {
         self.satisfied_topics = met
             .filter_map(|topic| serde_json::from_value(topic).ok())
             .collect();
-        Ok(response.results)
+        Ok(SentBatch {
+            results: response.results,
+            interruption: response.broken_off.map(Failure::Failed),
+        })
     }
 }
 
-/// Completes the report of an import pass with the result of reading the source, which may have ended prematurely.
+/// Completes the report of a pass with its result, which is an error if it ended prematurely.
 ///
 /// # Errors
-/// The source failed before producing any item.
-pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Result<Report, Failure> {
-    match read {
+/// The pass failed before it had handled any item.
+pub(crate) fn finish_report(copied: Result<(), Failure>, mut report: Report) -> Result<Report, Failure> {
+    match copied {
         Err(error) if report.is_empty() => Err(error),
-        read => {
-            report.abort_reason = read.err().map(|error| error.to_string());
+        copied => {
+            report.abort_reason = copied.err().map(|error| error.to_string());
             Ok(report)
         }
     }
@@ -382,7 +380,12 @@ pub(crate) async fn config_md5s(
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {
-        for config in client.configs(namespace_or_public(namespace), "", "").await? {
+        let configs = match client.configs(namespace_or_public(namespace), "", "").await {
+            // The server has rejected the configs of this namespace too.
+            Err(ClientError::Refused(_)) if validate::namespace_id(namespace).is_err() => continue,
+            configs => configs?,
+        };
+        for config in configs {
             let name = ItemName::new(namespace, &config.group, &config.data_id);
             there.insert(name, config.md5().to_owned());
         }

@@ -10,6 +10,7 @@ use client::{Client, ClientError};
 use domain::follow::{LastSyncedEntry, RegistryId};
 use domain::model::without_credentials;
 use engine::terminal::print_error;
+use migration::inventory::{INVENTORY_API_PATH, Inventory};
 use migration::last_synced::{LAST_SYNCED_API_PATH, LastSyncedJson, SelectedBase};
 
 /// The route for the base of one registry.
@@ -61,6 +62,14 @@ impl NamedRegistry {
             ("sameAs", &self.same_as),
             ("resembles", &self.resembles),
         ]
+    }
+
+    /// Lists the items of the cluster, for a comparison with this registry.
+    pub(crate) async fn inventory(&self, own: &mut Client) -> client::Result<Inventory> {
+        parse(
+            own.request_extension(Method::GET, INVENTORY_API_PATH, &self.params())
+                .await?,
+        )
     }
 
     /// Returns the base, and with `opens` lets the server store it.

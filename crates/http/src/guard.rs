@@ -452,7 +452,7 @@ impl Call<'_> {
         let is_application_write = access.unapproved_writes.is_recording() && self.is_application_write(area);
         Caller {
             sync_guard: None,
-            is_importing_accounts: false,
+            account_source: None,
             identity: self.identity.clone(),
             address: Some(trusted_client_ip(self.request)),
             ip: self.request.client_ip(),

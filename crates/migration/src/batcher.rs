@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::model::Md5;
 
-use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, instance_label, namespace_or_empty};
+use crate::inventory::{Inventory, SourceListing};
+use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, namespace_or_empty};
 use crate::notice::Topic;
 use crate::report::{ItemImportResult, Report};
+use crate::{account_batches, name_rules};
 
 /// Maximum number of items in a batch.
 const ITEMS_MAX: usize = 500;
-/// Maximum number of users, roles and permissions in a batch. They are sent together, because a dry run must know the
-/// users that roles refer to.
-const ACCOUNTS_MAX: usize = 10_000;
 /// Maximum total content size of a batch, in bytes. A single item can be larger.
 const BATCH_BYTES: usize = 4 << 20;
 /// Size of an item excluding its content, in bytes.
@@ -85,11 +84,9 @@ impl ImportFilter {
     }
 
     fn includes_item(&self, item: &Item) -> bool {
-        match item {
-            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.includes_users(),
-            Item::Namespace(it) => self.includes_namespace(&it.id),
-            item if item.is_sync_marker() => false,
-            item => item_namespace(item).is_none_or(|id| self.includes_namespace(id)),
+        match item.namespace() {
+            Some(id) => self.includes_namespace(id) && !item.is_sync_marker(),
+            None => self.includes_users(),
         }
     }
 }
@@ -114,8 +111,13 @@ pub struct ImportBatcher {
     filter: ImportFilter,
     /// Namespaces received from the source.
     declared_namespaces: BTreeSet<String>,
-    /// Namespaces that contain at least one item.
+    /// Namespaces that were received, or contain an item.
     used_namespaces: BTreeSet<String>,
+    /// Namespaces whose IDs the report names as invalid.
+    rejected_namespaces: BTreeSet<String>,
+    listing: SourceListing,
+    /// The users, roles and permissions, which are divided into batches at the end.
+    accounts: Vec<Item>,
     batch: Batch,
     batch_bytes: usize,
 }
@@ -132,13 +134,14 @@ impl ImportBatcher {
 
     /// Adds an item from the source. Returns a batch if one is full.
     pub fn push_event(&mut self, found: SourceEvent) -> Option<Batch> {
+        self.listing.record(&found);
         let mut item = match found {
             SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.filter.includes_users() => {
                 let reason = "the source does not provide the password hash";
                 return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), reason));
             }
             SourceEvent::Item(item) if self.filter.includes_item(&item) => item,
-            SourceEvent::Item(_) => return None,
+            SourceEvent::Item(_) | SourceEvent::Listed(_) => return None,
             SourceEvent::Skipped(left) => {
                 self.report.add_skipped(left);
                 return None;
@@ -148,6 +151,10 @@ impl ImportBatcher {
                 return None;
             }
             SourceEvent::Notice(topic, name) => {
+                // A namespace that has only ephemeral instances yields no item.
+                if let (Topic::Uncreated, Some(id)) = (topic, &name) {
+                    self.check_namespace(id);
+                }
                 self.report.notices.add(topic, name);
                 return None;
             }
@@ -156,24 +163,21 @@ impl ImportBatcher {
         match &mut item {
             Item::Namespace(it) => drop(self.declared_namespaces.insert(it.id.clone())),
             Item::Config(it) => self.prepare_config(it),
-            Item::Instance(it) => drop(
-                self.report
-                    .instances
-                    .insert(instance_label(&it.name, &it.ip, it.port)),
-            ),
             _ => {}
         }
-        if let Some(id) = item_namespace(&item).filter(|id| !self.used_namespaces.contains(*id)) {
-            self.used_namespaces.insert(id.to_owned());
+        let Some(id) = item.namespace() else {
+            self.accounts.push(item);
+            return None;
+        };
+        if self.used_namespaces.insert(id.to_owned()) {
+            self.check_namespace(id);
         }
         self.add(item)
     }
 
     /// Returns the remaining batches after the source has ended.
-    pub fn flush_remaining(&mut self) -> Vec<Batch> {
-        let is_known = |id: &&String| {
-            id.is_empty() || self.declared_namespaces.contains(*id) || self.used_namespaces.contains(*id)
-        };
+    pub fn flush_remaining(&mut self, is_dry_run: bool) -> Vec<Batch> {
+        let is_known = |id: &&String| id.is_empty() || self.used_namespaces.contains(*id);
         let missing: Vec<_> = self
             .filter
             .namespaces
@@ -195,9 +199,6 @@ impl ImportBatcher {
             .difference(&self.declared_namespaces)
             .filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
-        let default_namespace = self.filter.includes_namespace("").then(String::new);
-        let namespaces = self.declared_namespaces.union(&self.used_namespaces).cloned();
-        self.report.namespaces = namespaces.chain(default_namespace).collect();
         let mut batches = Vec::new();
         for id in undeclared {
             batches.extend(self.add(Item::Namespace(Namespace {
@@ -209,7 +210,26 @@ impl ImportBatcher {
         }
         batches.push(std::mem::take(&mut self.batch));
         batches.retain(|batch| !batch.items.is_empty());
+        for items in account_batches::split(std::mem::take(&mut self.accounts), is_dry_run) {
+            let labels = items.iter().map(Item::label).collect();
+            batches.push(Batch { items, labels });
+        }
         batches
+    }
+
+    /// Reports the items of this cluster that the source does not have. Call this only after a complete read.
+    pub fn report_missing_items(&mut self, inventory: &Inventory, is_running: bool) {
+        for finding in self.listing.find_missing(inventory, &self.filter, is_running) {
+            self.report.add_target_only_item(finding);
+        }
+    }
+
+    fn check_namespace(&mut self, id: &str) {
+        if let Some(topic) = name_rules::check_namespace(id)
+            && self.rejected_namespaces.insert(id.to_owned())
+        {
+            self.report.notices.add(topic, Some(format!("namespace {id}")));
+        }
     }
 
     /// Records the results for the items of a batch.
@@ -239,14 +259,7 @@ impl ImportBatcher {
     /// Adds an item to the batch, or returns the batch and starts a new one with the item.
     fn add(&mut self, item: Item) -> Option<Batch> {
         let bytes = ITEM_OVERHEAD_BYTES + item_content_bytes(&item);
-        let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
-        let items_max = if is_account(&item) {
-            ACCOUNTS_MAX
-        } else {
-            ITEMS_MAX
-        };
-        let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        let is_full = is_full || self.batch.items.last().map(is_account) != Some(is_account(&item));
+        let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= ITEMS_MAX;
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
             self.batch_bytes = 0;
             std::mem::take(&mut self.batch)
@@ -262,17 +275,6 @@ impl Batch {
     /// Splits the batch into its items and their names, for [`ImportBatcher::record_results`].
     pub fn into_parts(self) -> (Vec<Item>, Vec<String>) {
         (self.items, self.labels)
-    }
-}
-
-fn item_namespace(item: &Item) -> Option<&str> {
-    match item {
-        Item::Config(it) => Some(&it.name.namespace),
-        Item::Gray(it) => Some(&it.config.name.namespace),
-        Item::Service(it) => Some(&it.name.namespace),
-        Item::Instance(it) => Some(&it.name.namespace),
-        Item::Resource(it) => Some(&it.namespace),
-        Item::Namespace(_) | Item::User(_) | Item::Role(_) | Item::Permission(_) => None,
     }
 }
 
@@ -339,8 +341,8 @@ mod tests {
                 .len(),
             1
         );
-        assert_eq!(intake.flush_remaining().len(), 1);
-        assert!(intake.flush_remaining().is_empty());
+        assert_eq!(intake.flush_remaining(false).len(), 1);
+        assert!(intake.flush_remaining(false).is_empty());
     }
 
     #[test]
@@ -375,7 +377,7 @@ mod tests {
         ] {
             assert!(intake.push_event(found).is_none());
         }
-        let (items, labels) = intake.flush_remaining().pop().expect("a batch").into_parts();
+        let (items, labels) = intake.flush_remaining(false).pop().expect("a batch").into_parts();
         // The namespace is imported although the source did not list it.
         assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
         intake.record_results(labels, items.iter().map(|_| Outcome::Created.into()).collect());

@@ -12,6 +12,7 @@ pub(crate) use self::rows::Row;
 use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule, string_column};
 pub use self::time_zone::Zone;
 use crate::batcher::ImportFilter;
+use crate::inventory::ItemKind;
 use crate::item::{
     Config, GrayVersionItem, Item, ItemName, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
     namespace_or_empty, namespace_or_public,
@@ -86,10 +87,15 @@ pub(crate) async fn read(
     }
     reader.read_namespaces().await?;
     reader.read_configs().await?;
-    if !reader.read_gray_versions(GRAY_TABLE).await? {
+    reader.emit(SourceEvent::Listed(ItemKind::Config)).await?;
+    let mut has_gray_tables = reader.read_gray_versions(GRAY_TABLE).await?;
+    if !has_gray_tables {
         for table in LEGACY_GRAY_TABLES {
-            reader.read_gray_versions(table).await?;
+            has_gray_tables |= reader.read_gray_versions(table).await?;
         }
+    }
+    if has_gray_tables {
+        reader.emit(SourceEvent::Listed(ItemKind::Gray)).await?;
     }
     reader.read_accounts().await?;
     reader.report_ai_resources().await?;
@@ -128,8 +134,17 @@ impl<T: Tables> DatabaseReader<'_, T> {
         Ok(exists.then_some(rows))
     }
 
+    /// All rows of the table that has the items of one kind. A dump without that table says nothing about them.
+    async fn read_item_table(&mut self, name: &str, kind: ItemKind) -> Result<Vec<Row>> {
+        let Some(rows) = self.read_table(name).await? else {
+            return Ok(Vec::new());
+        };
+        self.emit(SourceEvent::Listed(kind)).await?;
+        Ok(rows)
+    }
+
     async fn read_namespaces(&mut self) -> Result<()> {
-        for row in self.read_table("tenant_info").await?.unwrap_or_default() {
+        for row in self.read_item_table("tenant_info", ItemKind::Namespace).await? {
             let id = namespace_or_empty(&string_column(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
                 let name = string_column(&row, "tenant_name");
@@ -200,7 +215,7 @@ impl<T: Tables> DatabaseReader<'_, T> {
     }
 
     async fn read_accounts(&mut self) -> Result<()> {
-        for row in self.read_table("users").await?.unwrap_or_default() {
+        for row in self.read_item_table("users", ItemKind::User).await? {
             let user = string_column(&row, "username");
             if is_enabled(&row) {
                 let password = string_column(&row, "password");
@@ -213,12 +228,12 @@ impl<T: Tables> DatabaseReader<'_, T> {
                 .await?;
             }
         }
-        for row in self.read_table("roles").await?.unwrap_or_default() {
+        for row in self.read_item_table("roles", ItemKind::Role).await? {
             let role = string_column(&row, "role");
             let user = string_column(&row, "username");
             self.emit(Item::Role(Role { role, user })).await?;
         }
-        for row in self.read_table("permissions").await?.unwrap_or_default() {
+        for row in self.read_item_table("permissions", ItemKind::Permission).await? {
             self.emit(
                 Permission {
                     role: string_column(&row, "role"),

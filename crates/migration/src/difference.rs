@@ -3,6 +3,7 @@
 //! Each command finds the differences with its own reader. None of them succeeds while the target keeps something that
 //! the source has since changed, deleted or revoked, unless the user has chosen to keep it.
 
+use domain::follow::{Decision, SyncSide};
 use serde::{Deserialize, Serialize};
 
 /// How the target of a copy differs from its source.
@@ -18,6 +19,22 @@ pub enum Difference {
     Unrelated,
     /// The command cannot compare or copy this, such as a client that it cannot see.
     Unverifiable,
+}
+
+impl Difference {
+    /// Classifies an item that only `target` has, by the comparison with its base.
+    pub fn of_missing_item(decision: &Decision, target: SyncSide) -> Difference {
+        if decision.base.synced.is_none() {
+            Difference::Unrelated
+        } else if decision.conflicts[target.other()] {
+            Difference::ChangedInTarget
+        } else if decision.writes[target.other()].is_some() {
+            // An application has registered the instance again.
+            Difference::Unrelated
+        } else {
+            Difference::Outdated
+        }
+    }
 }
 
 /// What the user has chosen, and what is known about the target.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::inventory::ItemKind;
 use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
@@ -432,6 +433,24 @@ impl Item {
         Some((it.name.config_key(), Md5::of(it.content.as_bytes())))
     }
 
+    /// The ID of the namespace that the item is or belongs to; `None` for a user, role or permission.
+    pub fn namespace(&self) -> Option<&str> {
+        match self {
+            Item::Namespace(namespace) => Some(&namespace.id),
+            Item::Config(config) => Some(&config.name.namespace),
+            Item::Gray(gray) => Some(&gray.config.name.namespace),
+            Item::Service(service) => Some(&service.name.namespace),
+            Item::Instance(instance) => Some(&instance.name.namespace),
+            Item::Resource(resource) => Some(&resource.namespace),
+            Item::User(_) | Item::Role(_) | Item::Permission(_) => None,
+        }
+    }
+
+    /// Whether this is a user, a role or a permission.
+    pub fn is_account(&self) -> bool {
+        self.namespace().is_none()
+    }
+
     /// The item's kind and name, as shown in the import report.
     pub fn label(&self) -> String {
         match self {
@@ -460,6 +479,8 @@ pub enum SourceEvent {
     Configs(usize),
     /// A migration warning for the operator, with the name of the affected item.
     Notice(Topic, Option<String>),
+    /// A complete read yields or skips all items of this kind, so the source does not have any other.
+    Listed(ItemKind),
 }
 
 /// An item that is not imported.
@@ -470,7 +491,7 @@ pub struct SkippedItem {
     pub what: String,
     /// Reason why the item is not imported.
     pub why: String,
-    /// Whether the item was skipped because reading it from the source failed.
+    /// Whether the item fails the command, for example because reading it from the source failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure: bool,
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use tokio::sync::mpsc::Sender;
 
 use crate::batcher::ImportFilter;
+use crate::inventory::ItemKind;
 use crate::item::{self, Item, Permission, ReportedAttributes, Role, SkippedItem, SourceEvent, User};
 use crate::notice::Topic;
 use crate::skipped_data;
@@ -56,6 +57,9 @@ pub async fn read_live_server(
         reader.read_services(&id).await?;
         reader.read_ai_resources(&id).await?;
         reader.report_skipped_data(&id).await?;
+    }
+    for kind in [ItemKind::Namespace, ItemKind::Config, ItemKind::Instance] {
+        reader.emit(SourceEvent::Listed(kind)).await?;
     }
     if wanted.includes_users() {
         reader.read_accounts().await?;
@@ -220,10 +224,10 @@ impl ServerReader<'_> {
 
     /// Reads users with their roles and permissions. The server may not expose them, or only to some users.
     async fn read_accounts(&mut self) -> Result<()> {
-        for (list, what) in [
-            (AuthListKind::Users, "users"),
-            (AuthListKind::Roles, "roles"),
-            (AuthListKind::Permissions, "permissions"),
+        for (list, kind, what) in [
+            (AuthListKind::Users, ItemKind::User, "users"),
+            (AuthListKind::Roles, ItemKind::Role, "roles"),
+            (AuthListKind::Permissions, ItemKind::Permission, "permissions"),
         ] {
             let rows = match self.client.fetch_auth_list(list).await {
                 Ok(rows) => rows,
@@ -255,6 +259,7 @@ impl ServerReader<'_> {
                 })
                 .await?;
             }
+            self.emit(SourceEvent::Listed(kind)).await?;
         }
         Ok(())
     }

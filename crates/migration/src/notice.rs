@@ -45,6 +45,18 @@ pub enum Topic {
     OtherDatabase,
     /// The config history in the source database has timestamps in the future.
     TimeZone,
+    /// A name is rejected unless the parameter check is off.
+    CheckedNames,
+    /// A name, address or port is always rejected.
+    UnsupportedNames,
+    /// An ephemeral instance is offline, or has the weight 0.
+    OfflineInstances,
+    /// Applications use a service without a namespace, which Nacos keeps apart from `public`.
+    EmptyNamespace,
+    /// The MD5 that the source stores for a config is not that of the content that was read.
+    OutdatedMd5s,
+    /// An export cannot compare or copy the password of a user.
+    Passwords,
 }
 
 impl Topic {
@@ -94,8 +106,8 @@ impl Topic {
                 "These configs are encrypted in the source but are stored in plain text in this cluster"
             }
             Topic::Uncreated => {
-                "Applications use these namespaces, but they were never created in the source: they are imported and \
-                 created in this cluster"
+                "Applications use these namespaces, but they were never created in the source: their data is \
+                 copied like that of any other namespace"
             }
             Topic::UntoldNamespaces => {
                 "The source did not report all namespaces that are in use but were never created: import them with \
@@ -114,6 +126,30 @@ impl Topic {
                 "The history of these configs has timestamps in the future, so the Nacos database uses a different \
                  time zone: set --timezone to the serverTimezone in the Nacos JDBC URL, such as Asia/Shanghai. \
                  History is stored only on the first import of a config"
+            }
+            Topic::CheckedNames => {
+                "This cluster rejects these names, which Nacos accepts before version 2.3: set \
+                 RNACOS_PARAM_CHECK=false on all nodes and import again, or rename them in the applications"
+            }
+            Topic::UnsupportedNames => {
+                "rnacos always rejects the name, cluster, address or port of these items: change them in the \
+                 applications before you switch those"
+            }
+            Topic::OfflineInstances => {
+                "These ephemeral instances are offline or have the weight 0, which only a live migration copies: \
+                 without one, they get traffic after the switch, until you take them offline again"
+            }
+            Topic::EmptyNamespace => {
+                "Applications use these services without a namespace, which hides them from an import and a sync: \
+                 set the namespace `public` in these applications first"
+            }
+            Topic::OutdatedMd5s => {
+                "The MD5s that the source stores for these configs do not match the content that was read, as after \
+                 an edit with SQL: check their content"
+            }
+            Topic::Passwords => {
+                "An export cannot compare or copy passwords: if the password of one of these users was changed in \
+                 this cluster, change it in the target too"
             }
         }
     }

@@ -6,6 +6,7 @@ use domain::model::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::difference::{Difference, DifferenceRule, Finding};
 use crate::item::{ItemName, SkippedItem};
 use crate::notice::{Notice, Notices, Topic};
 
@@ -17,6 +18,12 @@ pub const PUBLIC_ADMINISTRATOR_REASON: &str =
     "not imported because an administrator must not have a publicly known password";
 /// The remark on an item that an export deletes. Its outcome is [`Outcome::Changed`].
 pub const DELETED_REASON: &str = "deleted from the target registry to match the source";
+
+/// The remark on an item whose write was sent, but not confirmed. It is counted as skipped.
+pub const UNCONFIRMED_REASON: &str =
+    "the write was not confirmed, so the item may or may not have been copied";
+/// The remark on an item that an interrupted import has not written. It is counted as skipped.
+pub const INTERRUPTED_REASON: &str = "not copied, because the import was interrupted";
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
 #[derive(
@@ -76,6 +83,17 @@ impl ItemImportResult {
             reason: None,
         }
     }
+
+    /// The difference that remains for the item with this label.
+    fn difference(&self, label: &str) -> Option<Difference> {
+        match self.outcome {
+            _ if self.is_newer => Some(Difference::ChangedInTarget),
+            // Accounts have no base, so nothing shows which side has changed a password.
+            Outcome::Kept if label.starts_with("user ") => Some(Difference::Unrelated),
+            Outcome::Kept => Some(Difference::Outdated),
+            _ => None,
+        }
+    }
 }
 
 /// The result of importing a list of items.
@@ -89,6 +107,9 @@ pub struct ImportResultsJson<Topic> {
     pub met: Vec<Topic>,
     /// Always true: the server stores the last-synced state of imported items.
     pub stores_base: bool,
+    /// The error that has interrupted the import. The results show which items were written before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broken_off: Option<String>,
 }
 
 impl From<Outcome> for ItemImportResult {
@@ -118,12 +139,11 @@ pub struct Report {
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<ItemName, String>,
-    /// Labels of the source's persistent instances.
-    pub(crate) instances: BTreeSet<String>,
-    /// The namespaces that were read from the source, with an empty ID for the default one.
-    pub namespaces: BTreeSet<String>,
-    /// Labels of the items that were changed more recently in the import target than in the source.
-    newer_in_target: BTreeSet<String>,
+    rule: DifferenceRule,
+    /// Labels of the items that differ in the target without failing the command.
+    accepted_differences: BTreeSet<String>,
+    /// Number of items whose difference fails the command.
+    outdated_count: usize,
     /// The reason why the import was aborted.
     pub abort_reason: Option<String>,
     /// Configs whose content differs in the target after the import; `None` if they were not compared.
@@ -175,8 +195,23 @@ impl Report {
         }
     }
 
+    /// Creates an empty report that lists all items, and judges their differences by `rule`.
+    pub fn with_rule(rule: DifferenceRule) -> Report {
+        Report {
+            rule,
+            ..Report::default()
+        }
+    }
+
     /// Records the import result of an item.
     pub fn add(&mut self, item: String, imported: ItemImportResult) {
+        if [UNCONFIRMED_REASON, INTERRUPTED_REASON].contains(&imported.why.as_str()) {
+            return self.add_skipped(SkippedItem {
+                what: item,
+                why: imported.why,
+                is_failure: true,
+            });
+        }
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
         if imported.why == PUBLIC_PASSWORD_REASON {
@@ -185,8 +220,10 @@ impl Report {
         if imported.why == PUBLIC_ADMINISTRATOR_REASON {
             self.notices.add(Topic::PublicAdministrators, Some(item.clone()));
         }
-        if imported.is_newer {
-            self.newer_in_target.insert(item.clone());
+        match imported.difference(&item) {
+            Some(difference) if self.rule.is_failure(difference) => self.outdated_count += 1,
+            Some(_) => drop(self.accepted_differences.insert(item.clone())),
+            None => {}
         }
         let is_news = imported.outcome != Outcome::Equal || !imported.why.is_empty();
         if self.names_max.is_none_or(|max| is_news && *named < max) {
@@ -208,41 +245,21 @@ impl Report {
     }
 
     /// Adds an item that exists only in the import target.
-    pub fn add_target_only_item(&mut self, what: String, reason: &str) {
+    pub fn add_target_only_item(&mut self, finding: Finding) {
+        let is_failure = self.rule.is_failure(finding.difference);
+        self.outdated_count += usize::from(is_failure);
         if self.names_max.is_none_or(|max| self.target_only.len() < max) {
             self.target_only.push(SkippedItem {
-                what,
-                why: reason.to_owned(),
-                is_failure: false,
+                what: finding.item,
+                why: finding.reason,
+                is_failure,
             });
         }
     }
 
-    /// Adds the target's configs that the source does not have, for example because they were deleted from the source
-    /// after an earlier import.
-    pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = ItemName>) {
-        let unread: BTreeSet<_> = self.skipped.iter().map(|left| left.what.clone()).collect();
-        for name in of_target {
-            let what = format!("config {name}");
-            if !self.md5s.contains_key(&name) && !unread.contains(&what) {
-                self.add_target_only_item(what, "the config exists only on this server");
-            }
-        }
-    }
-
-    /// Adds the target's persistent instances, given by their labels, that the source does not have.
-    pub fn add_target_only_instances(&mut self, of_target: impl IntoIterator<Item = String>) {
-        let is_unread = |left: &SkippedItem| left.is_failure && left.what.contains("service");
-        let reason = if self.skipped.iter().any(is_unread) {
-            "the instance was not found in the source"
-        } else {
-            "the instance exists only on this server; if it was retired, run `rnacos service deregister`"
-        };
-        for label in of_target {
-            if !self.instances.contains(&label) {
-                self.add_target_only_item(label, reason);
-            }
-        }
+    /// Number of items whose difference fails the command.
+    pub fn outdated_count(&self) -> usize {
+        self.outdated_count
     }
 
     /// Items that exist only in the import target.
@@ -265,9 +282,10 @@ impl Report {
         self.counts.get(&outcome).map_or(0, |(count, _)| *count)
     }
 
-    /// Whether no result has been recorded yet.
+    /// Whether no item has a result yet, not even an unknown one.
     pub fn is_empty(&self) -> bool {
-        self.counts.is_empty()
+        let is_unconfirmed = |skipped: &SkippedItem| skipped.why == UNCONFIRMED_REASON;
+        self.counts.is_empty() && !self.skipped.iter().any(is_unconfirmed)
     }
 
     /// Whether any item conflicts with one in the target or cannot be stored.
@@ -275,9 +293,10 @@ impl Report {
         self.count(Outcome::Kept) + self.count(Outcome::Refused) > 0
     }
 
-    /// Whether any importable item was not imported.
+    /// Whether any importable item was not imported, or the target keeps an outdated one.
     pub fn is_incomplete(&self) -> bool {
         self.count(Outcome::Refused) > 0
+            || self.outdated_count > 0
             || self.abort_reason.is_some()
             || self.has_failures
             || self.differing.as_ref().is_some_and(|names| !names.is_empty())
@@ -291,7 +310,7 @@ impl Report {
         };
         let differing = self.md5s.iter().filter(is_other);
         let differing =
-            differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
+            differing.filter(|(name, _)| !self.accepted_differences.contains(&format!("config {name}")));
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 
@@ -299,14 +318,14 @@ impl Report {
     pub fn clone_for_comparison(&self) -> Report {
         Report {
             md5s: self.md5s.clone(),
-            newer_in_target: self.newer_in_target.clone(),
+            accepted_differences: self.accepted_differences.clone(),
             ..Report::default()
         }
     }
 
-    /// Number of configs that were changed more recently in the import target than in the source.
-    pub fn newer_config_count(&self) -> usize {
-        self.newer_in_target
+    /// Number of configs that differ in the target without failing the command.
+    pub fn kept_config_count(&self) -> usize {
+        self.accepted_differences
             .iter()
             .filter(|item| item.starts_with("config "))
             .count()

@@ -186,7 +186,10 @@ fn r_nacos_users_and_instances_are_imported() {
         let items = || {
             found.iter().filter_map(|one| match one {
                 SourceEvent::Item(item) => Some(item),
-                SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
+                SourceEvent::Skipped(_)
+                | SourceEvent::Configs(_)
+                | SourceEvent::Notice(..)
+                | SourceEvent::Listed(_) => None,
             })
         };
         let lines: Vec<_> = items().map(Item::label).collect();

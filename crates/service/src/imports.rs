@@ -14,10 +14,12 @@ mod source;
 mod synced_items;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use migration::item::{Item, ItemName, Namespace};
 use migration::notice::Topic;
+use migration::report::{INTERRUPTED_REASON, UNCONFIRMED_REASON};
 pub use migration::report::{ItemImportResult, Outcome};
 use migration::sync::CHANGED_CONCURRENTLY;
 
@@ -28,13 +30,42 @@ use self::synced_items::Tracking;
 use super::access::{Access, ApiArea};
 use super::base::caller::Caller;
 use super::follow::{RegistryAddress, SyncDependencies};
-use domain::model::{NamespaceId, Reason};
+use domain::model::{NamespaceId, Reason, validate};
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;
+
+/// Maximum number of attempts of a step that has written nothing. This outlasts a leader election, which takes up to
+/// two seconds.
+const ATTEMPTS_MAX: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// What an import has done with a list of items.
+#[derive(Debug, Default)]
+pub struct ImportedBatch {
+    /// One result for each item, in the same order.
+    pub results: Vec<ItemImportResult>,
+    /// The error after which no more items were written.
+    pub interruption: Option<String>,
+}
+
+impl ImportedBatch {
+    fn record(&mut self, result: Result<ItemImportResult>) {
+        let result = result.unwrap_or_else(|error| {
+            self.interruption.get_or_insert_with(|| error.to_string());
+            let reason = if error.is_retryable() {
+                INTERRUPTED_REASON
+            } else {
+                UNCONFIRMED_REASON
+            };
+            ItemImportResult::new(Outcome::Refused, reason)
+        });
+        self.results.push(result);
+    }
+}
 
 /// Options of an import.
 #[derive(Clone, Debug)]
@@ -120,28 +151,32 @@ impl Importer {
         if self.access.requires_auth(ApiArea::Applications) {
             met.push(Topic::Logins);
         }
+        if validate::allows_any_characters() {
+            met.push(Topic::CheckedNames);
+        }
         met
     }
 
     /// Imports items, and returns a result for each.
     ///
     /// # Errors
-    /// A write failed that may succeed later, for example because there is no leader. Some items may have been written;
-    /// the import can be repeated. Or applications must log in, and an administrator would have a publicly known
-    /// password. Then none of the items is written.
+    /// The sync bases cannot be read. Or applications must log in, and an administrator would have a publicly known
+    /// password. In both cases, none of the items is written.
     pub fn import<'a>(
         &'a self,
         items: Vec<Item>,
         options: &'a ImportOptions,
-    ) -> BoxFuture<'a, Result<Vec<ItemImportResult>>> {
+    ) -> BoxFuture<'a, Result<ImportedBatch>> {
         Box::pin(async move {
             Box::pin(self.access.check_imported_administrators(&items, options)).await?;
-            let tracking = self.track(&items, options).await?;
-            let done = self.import_all(items, tracking.as_ref(), options).await;
-            if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run) {
-                tracking.finish().await?;
+            let tracking = retry_if_unwritten(|| self.track(&items, options)).await?;
+            let mut done = self.import_all(items, tracking.as_ref(), options).await;
+            if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run)
+                && let Err(error) = retry_if_unwritten(|| tracking.finish()).await
+            {
+                done.interruption.get_or_insert_with(|| error.to_string());
             }
-            done
+            Ok(done)
         })
     }
 
@@ -150,10 +185,11 @@ impl Importer {
         items: Vec<Item>,
         tracking: Option<&Tracking>,
         options: &ImportOptions,
-    ) -> Result<Vec<ItemImportResult>> {
-        let mut done = Vec::with_capacity(items.len());
+    ) -> ImportedBatch {
+        let count = items.len();
+        let mut done = ImportedBatch::default();
         let mut items = items.into_iter().peekable();
-        while let Some(first) = items.next() {
+        while let Some(first) = items.next_if(|_| done.interruption.is_none()) {
             let mut groups = vec![vec![first]];
             while let Some(next) = items.next_if(|next| {
                 let is_config = groups
@@ -172,15 +208,17 @@ impl Importer {
             let groups = groups.into_iter().map(|group| async {
                 let mut done = Vec::with_capacity(group.len());
                 for item in group {
-                    done.push(Box::pin(self.import_one(item, tracking, options)).await);
+                    done.push(retry_if_unwritten(|| self.import_one(item.clone(), tracking, options)).await);
                 }
                 done
             });
             for one in join_all(groups).await.into_iter().flatten() {
-                done.push(one?);
+                done.record(one);
             }
         }
-        Ok(done)
+        let skipped = ItemImportResult::new(Outcome::Refused, INTERRUPTED_REASON);
+        done.results.resize(count, skipped);
+        done
     }
 
     async fn import_one(
@@ -318,6 +356,21 @@ impl Importer {
                 options.write_unless_dry_run(outcome, write).await
             }
         }
+    }
+}
+
+/// Repeats a step while its error proves that it has written nothing. After an unknown outcome, a second attempt would
+/// report a written item as unchanged.
+async fn retry_if_unwritten<T, Step: Future<Output = Result<T>>>(step: impl Fn() -> Step) -> Result<T> {
+    let mut attempt = 1;
+    loop {
+        match Box::pin(step()).await {
+            Err(error) if error.is_retryable() && attempt < ATTEMPTS_MAX => {
+                tokio::time::sleep(RETRY_DELAY).await
+            }
+            done => return done,
+        }
+        attempt += 1;
     }
 }
 

@@ -23,7 +23,10 @@ pub fn check(data: &[u8]) {
             read_export_file(file, &mut |found| {
                 items.extend(match found {
                     SourceEvent::Item(item) => Some(item),
-                    SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
+                    SourceEvent::Skipped(_)
+                    | SourceEvent::Configs(_)
+                    | SourceEvent::Notice(..)
+                    | SourceEvent::Listed(_) => None,
                 });
                 Ok(())
             })

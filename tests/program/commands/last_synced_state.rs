@@ -411,7 +411,7 @@ fn prune_deletes_a_healthy_instance_only_with_yes() {
     } = ImportedCluster::start();
     target.run_ok("service deregister db 10.0.0.1:80");
     let export = format!("export nacos {remote} --policy overwrite --prune --without-users");
-    assert!(target.run_ok(&export).contains("--prune --yes"));
+    assert!(target.run(&export).assert_exit(1, "").contains("--prune --yes"));
     assert!(source.run_ok("service get db").contains("10.0.0.1:80"));
     assert!(target.run_ok(&format!("{export} --yes")).contains("1 deleted"));
 }
@@ -425,9 +425,8 @@ fn import_names_retired_instances_and_skips_the_marker() {
     } = ImportedCluster::start();
     source.run_ok("service deregister db 10.0.0.1:80");
     put_config(&source, "rnacos.follow", "marker");
-    let report = target.run_ok(&format!(
-        "import nacos {remote} --without-users --policy overwrite"
-    ));
+    let import = format!("import nacos {remote} --without-users --policy overwrite");
+    let report = target.run(&import).assert_exit(1, "");
     let named = Vec::from_iter(report.lines().filter(|line| line.starts_with('?')));
     assert_eq!(named.len(), 1, "{report}");
     assert!(

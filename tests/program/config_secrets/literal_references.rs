@@ -64,6 +64,23 @@ fn no_write_publishes_a_reference_without_its_secret() {
 }
 
 #[test]
+fn zip_import_rejects_a_reference_to_a_missing_secret() {
+    let site = Site::start("");
+    let app = site.create_application_user();
+    let zip = build_zip(&[("DEFAULT_GROUP/app.yaml", STORED.as_bytes())]);
+    std::fs::write(site.path("configs.zip"), zip).unwrap();
+    let import = "import zip configs.zip -n test --force-namespace";
+    for flags in [" --dry-run", ""] {
+        site.assert_rejected(&site.admin, &format!("{import}{flags}"), "", MISSING);
+    }
+    assert_eq!(site.read_route("", &route()), Err(404));
+
+    site.admin("secret set db -n test", "of-test");
+    site.admin(import, "");
+    assert_eq!(site.read_route(&app, &route()), Ok(resolved("of-test")));
+}
+
+#[test]
 fn imported_text_stays_literal_until_its_secret_exists() {
     let site = Site::start("");
     let app = site.create_application_user();

@@ -8,7 +8,7 @@ use proto::nacos::config::{ConfigBatchListenRequest, ConfigQueryRequest, ListenC
 use serde_json::Value;
 use support::accounts::TEST_KEY_FILE;
 use support::grpc_node::Client;
-use support::http::{HttpResponse, build_zip};
+use support::http::HttpResponse;
 use support::process::{Node, client_command, run_with_input, write_settings};
 use tempfile::TempDir;
 
@@ -62,9 +62,13 @@ impl Site {
 
     /// Imports a config with the content [`STORED`] into a namespace that does not have its secret.
     pub(super) fn import_literal_reference(&self, data_id: &str, namespace: &str) -> String {
-        let zip = build_zip(&[(format!("DEFAULT_GROUP/{data_id}"), STORED.as_bytes())]);
-        fs::write(self.path("nacos.zip"), zip).unwrap();
-        self.admin(&format!("import zip nacos.zip -n {namespace}"), "")
+        let dump = format!(
+            "INSERT INTO config_info (data_id, group_id, tenant_id, content) \
+             VALUES ('{data_id}', 'DEFAULT_GROUP', '{namespace}', '{STORED}');"
+        );
+        let file = format!("{data_id}.sql");
+        fs::write(self.path(&file), dump).unwrap();
+        self.admin(&format!("import sql {file}"), "")
     }
 
     /// Creates a user with permissions such as `prod:*:* rw`, and returns the token.

@@ -397,6 +397,11 @@ async fn check_import_routes(api: &mut ValidatingClient, remote: &TestServer) {
     ]);
     api.call_with_body("importItems", "policy=SKIP&dryRun=false&source=old", items)
         .await;
+    api.call(
+        "getImportInventory",
+        "source=old&sameAs=old&resembles=0000000000000001",
+    )
+    .await;
     api.call("getImportJob", "").await;
     let source = format!(
         "from=nacos&url=http://{}&users=false&dryRun=true",

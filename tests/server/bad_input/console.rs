@@ -125,6 +125,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             unparsable_value_case("dryRun=perhaps", "boolean"),
         ],
     );
+    row(
+        "GET",
+        "/v3/console/rnacos/import/inventory",
+        vec![missing_param_case("source")],
+    );
     let job = "/v3/console/rnacos/import/job";
     row("GET", job, vec![]);
     row("DELETE", job, vec![]);

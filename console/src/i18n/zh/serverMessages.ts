@@ -587,6 +587,13 @@ export const server: Record<string, string> = {
   'the file ends inside this statement; it is incomplete, or lacks the final `;`':
     '文件在这条语句中间结束：文件不完整，或缺少结尾的 `;`',
   'the statement exceeds the limit of {} MiB': '语句超过 {1} MiB 的上限',
+  '{}; only dumps of MySQL and MariaDB are supported: for PostgreSQL or another database, use `rnacos import nacos URL`':
+    '{1}；仅支持 MySQL 和 MariaDB 的转储文件：PostgreSQL 或其他数据库请使用 `rnacos import nacos URL`',
+  'this is a PostgreSQL dump': '这是 PostgreSQL 的转储文件',
+  'the column md5 shows that backslashes are not escape characters in this file':
+    'md5 列表明，此文件中的反斜杠不是转义字符',
+  '{} has the unknown type {}; use text, json, xml, yaml, html, properties or toml':
+    '{1} 的类型 {2} 未知：请使用 text、json、xml、yaml、html、properties 或 toml',
   'unsupported SQL at `{}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`':
     '不支持 `{1}` 处的 SQL：请删除该语句，或先将文件加载到 MySQL，再使用 `rnacos import mysql`',
   'a value must be an integer': '取值必须是整数',

@@ -98,7 +98,19 @@ export const registry: Record<string, string> = {
   'the server has more than {} clients': '其客户端超过 {1} 个',
   'instance {}:{} of {} in {}': '{3} 在集群 {4} 中的实例 {1}:{2}',
   'an instance address can belong to only one cluster': '一个地址只能属于一个集群',
-  'the config exists only on this server': '仅本服务器有',
+  'exists only in this cluster; if it should not, run `{}`': '仅存在于本集群；如果不应存在，请运行 `{1}`',
+  'was copied from the source, which no longer has it; remove it with `{}`':
+    '复制自来源，而来源中已不存在；请用 `{1}` 将其删除',
+  'was deleted in the source, but changed in this cluster; to remove it, run `{}`':
+    '已在来源中删除，但在本集群中有修改；如需删除，请运行 `{1}`',
+  'was not found in the source, which could not be read completely': '来源中未找到，且来源未能完整读取',
+  'the write was not confirmed, so the item may or may not have been copied': '写入未得到确认，因此不确定是否已复制',
+  'not copied, because the import was interrupted': '导入被中断，未复制',
+  'exists only in the remote registry; `rnacos import nacos` copies it':
+    '仅存在于远端注册中心；`rnacos import nacos` 可以复制它',
+  'may have another password in the remote registry; `rnacos import nacos --policy overwrite` copies it':
+    '在远端注册中心的密码可能不同；`rnacos import nacos --policy overwrite` 可以复制该密码',
+  'not compared: {}': '未比较：{1}',
   'Nacos returns this gray version only in decrypted form': 'Nacos 只提供解密后的内容',
   'Nacos returns this config only in decrypted form ({})': 'Nacos 只提供解密后的内容（{1}）',
   'SDKs on this host receive the beta version of the config': '此机器上的 SDK 得到的是其 Beta 版本',
@@ -135,8 +147,18 @@ export const registry: Record<string, string> = {
     '这些加密的配置未导入，因为来源不提供密文及其密钥：请使用 `rnacos import mysql`，或用 --decrypt 以明文保存',
   'These configs are encrypted in the source but are stored in plain text in this cluster':
     '这些配置在那里是加密的，在此处以明文保存',
-  'Applications use these namespaces, but they were never created in the source: they are imported and created in this cluster':
-    '应用在使用这些命名空间，但没有人在那里创建过它们：导入会接收其内容并在此处创建',
+  'Applications use these namespaces, but they were never created in the source: their data is copied like that of any other namespace':
+    '应用在使用这些命名空间，但没有人在那里创建过它们：其中的数据会像其他命名空间一样复制',
+  'This cluster rejects these names, which Nacos accepts before version 2.3: set RNACOS_PARAM_CHECK=false on all nodes and import again, or rename them in the applications':
+    '本集群不接受这些名称，而 2.3 之前的 Nacos 接受：请在所有节点上设置 RNACOS_PARAM_CHECK=false 后重新导入，或在应用中改名',
+  'rnacos always rejects the name, cluster, address or port of these items: change them in the applications before you switch those':
+    'rnacos 始终不接受这些数据项的名称、集群、地址或端口：请在切换应用之前，先在应用中修改',
+  'These ephemeral instances are offline or have the weight 0, which only a live migration copies: without one, they get traffic after the switch, until you take them offline again':
+    '这些临时实例已下线或权重为 0，只有平滑迁移会复制这一状态：否则切换之后它们会收到流量，直到你再次将其下线',
+  'Applications use these services without a namespace, which hides them from an import and a sync: set the namespace `public` in these applications first':
+    '应用使用这些服务时未指定命名空间，导入和同步都看不到它们：请先在这些应用中将命名空间设为 `public`',
+  'The MD5s that the source stores for these configs do not match the content that was read, as after an edit with SQL: check their content':
+    '来源为这些配置保存的 MD5 与读到的内容不符，例如通过 SQL 修改过内容：请检查其内容',
   'The source did not report all namespaces that are in use but were never created: import them with --namespace':
     '来源没有提供全部未经创建而被使用的命名空间：请用 --namespace 导入它们',
   'Config history, tag gray versions and beta versions without a stable version exist only in the Nacos database: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have already done so':
@@ -152,9 +174,6 @@ export const registry: Record<string, string> = {
   'kept the existing password because you are logged in as this user': '你自己的密码保持不变',
   'the local user has a different password; --policy overwrite replaces it': '此处的用户密码不同；选择覆盖会替换该密码',
   'the password of the source replaces the local one': '来源的密码会替换此处的密码',
-  'the instance was not found in the source': '来源中未找到该实例',
-  'the instance exists only on this server; if it was retired, run `rnacos service deregister`':
-    '该实例仅存在于本服务器；如果它已下线，请运行 `rnacos service deregister`',
   '{}; check whether it was changed in the remote registry': '{1}；请检查它在远端注册中心是否有改动',
   'the sync is finishing, so it cannot be paused or resumed; if it does not end, run `rnacos follow finish --force`':
     '同步正在结束，不能暂停或恢复；如果一直未结束，请运行 `rnacos follow finish --force`',

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum, ValueHint};
 
 use super::server::ConnectionArgs;
+use migration::difference::DifferenceRule;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum ImportCommand {
@@ -207,9 +208,13 @@ pub(crate) struct MigrationOptions {
     /// Show what would be created, changed and skipped, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Action to take if an item already exists in the target and differs.
-    #[arg(long, value_enum, default_value_t)]
-    pub(crate) policy: ConflictPolicyArg,
+    /// Action to take if an item already exists in the target and differs [default: keep the item, and exit with code 1
+    /// if it is outdated].
+    #[arg(long, value_enum)]
+    pub(crate) policy: Option<ConflictPolicyArg>,
+    /// Whether the import runs as part of a start, which an outdated item must not prevent.
+    #[arg(skip)]
+    pub(crate) is_automatic: bool,
     /// Also revert changes and deletions that occurred only in the target since the last import, `follow` or export.
     #[arg(long)]
     pub(crate) ignore_base: bool,
@@ -223,12 +228,29 @@ pub(crate) struct MigrationOptions {
     pub(crate) server: ConnectionArgs,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+impl MigrationOptions {
+    pub(crate) fn overwrites(&self) -> bool {
+        self.policy == Some(ConflictPolicyArg::Overwrite)
+    }
+
+    pub(crate) fn aborts_on_conflict(&self) -> bool {
+        self.policy == Some(ConflictPolicyArg::Abort)
+    }
+
+    /// Only an explicit `--policy skip` is a choice to keep what is outdated.
+    pub(crate) fn difference_rule(&self) -> DifferenceRule {
+        DifferenceRule {
+            keeps_target: self.is_automatic || self.policy == Some(ConflictPolicyArg::Skip),
+            distrusts_target: false,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ConflictPolicyArg {
     /// Abort without writing anything.
     Abort,
-    /// Keep the existing item.
-    #[default]
+    /// Keep the existing item, even if the source has changed or deleted it.
     Skip,
     /// Replace the existing item.
     Overwrite,

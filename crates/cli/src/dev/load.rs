@@ -15,7 +15,8 @@ pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), 
     } = data.clone();
     let how = MigrationOptions {
         dry_run: false,
-        policy: ConflictPolicyArg::Overwrite,
+        policy: Some(ConflictPolicyArg::Overwrite),
+        is_automatic: true,
         ignore_base: true,
         same_as: None,
         without_users: false,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use client::{AuthListKind, Client, ClientError, ServerInfo};
+use domain::access::normalize_pattern;
 use migration::item::{Permission, Role};
 use migration::remote_writes;
 use migration::report::{ItemImportResult, Outcome};
@@ -125,7 +126,7 @@ impl Accounts {
             let resource = if self.is_older_than_nacos_3() {
                 column("resource").to_owned()
             } else {
-                normalize_default_namespace(column("resource"))
+                normalize_pattern(column("resource"))
             };
             column("role") == permission.role
                 && Some(resource) == target_resource
@@ -136,7 +137,7 @@ impl Accounts {
     /// Returns the resource strings under which a permission must be granted in the target. Nacos 1 and 2 use an empty
     /// ID for the default namespace.
     fn target_resource_names(&self, resource: &str) -> Vec<String> {
-        let normalized = normalize_default_namespace(resource);
+        let normalized = normalize_pattern(resource);
         let Some(rest) = normalized
             .strip_prefix("public:")
             .filter(|_| self.is_older_than_nacos_3())
@@ -154,12 +155,4 @@ impl Accounts {
     fn is_older_than_nacos_3(&self) -> bool {
         matches!(self.server_info.major_minor_version(), (1 | 2, _))
     }
-}
-
-/// Replaces an empty namespace in a resource with `public`.
-pub(super) fn normalize_default_namespace(resource: &str) -> String {
-    if resource.starts_with(':') {
-        return format!("public{resource}");
-    }
-    resource.to_owned()
 }

@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{self, Receiver};
 use super::READ_AHEAD_ITEMS;
 use super::backup_items::read_backup;
 use super::secrets::SecretFilter;
-use crate::arguments::import::{ConflictPolicyArg, ExportSecretsArgs, MigrationOptions};
+use crate::arguments::import::{ExportSecretsArgs, MigrationOptions};
 use crate::backup::download;
 use crate::import::ignore_closed_channel;
 use crate::import::report::output;
@@ -32,7 +32,7 @@ pub(super) async fn export_to_file(
     secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
-    if options.policy != ConflictPolicyArg::Overwrite && !options.dry_run && file.exists() {
+    if !options.overwrites() && !options.dry_run && file.exists() {
         let reason = format!(
             "{} already exists; use `--policy overwrite` to replace it",
             file.display()
@@ -107,7 +107,7 @@ async fn write_items(
     while let Some(event) = events.recv().await {
         match event {
             SourceEvent::Skipped(skipped) => report.add_skipped(skipped),
-            SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
+            SourceEvent::Configs(_) | SourceEvent::Notice(..) | SourceEvent::Listed(_) => continue,
             SourceEvent::Item(item) => {
                 let Some(item) = secrets.apply(item, &mut report).await.map_err(io::Error::other)? else {
                     continue;

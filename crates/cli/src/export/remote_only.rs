@@ -4,9 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, Product, ServerInfo, Version};
-use domain::follow::{ItemWrite, SyncKey};
+use domain::follow::{ItemWrite, Sides, SyncKey, SyncSide};
 use domain::injected_bugs::{self, ServerBug};
 use migration::batcher::ImportFilter;
+use migration::difference::{Difference, Finding};
+use migration::inventory::{comparable_names, removal_command};
 use migration::item::{Item, MARKER_CONFIG, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::report::DELETED_REASON;
@@ -15,10 +17,11 @@ use migration::sync::{RemoteRegistry, item_name, sync_key};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
-use super::accounts::normalize_default_namespace;
 use super::synced::{Clients, SyncedExport};
 use super::target::add_result;
 use crate::Failure;
+use crate::import::TARGET_ONLY_CHECK;
+use crate::import::report::add_failed_check;
 
 const ONLY_IN_TARGET: &str = "exists only in the target";
 const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the target; if its application has not moved there, use --prune --yes to delete it";
@@ -26,7 +29,7 @@ const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the targe
 /// The configs, instances and other items that were read from the exporting cluster.
 #[derive(Default)]
 pub(super) struct LocalItems {
-    /// The names of the items, as returned by [`canonical_item_names`].
+    /// The names of the items, as returned by [`comparable_names`].
     names: BTreeSet<String>,
     keys: BTreeSet<SyncKey>,
     /// Whether any read has failed.
@@ -60,30 +63,15 @@ impl Pruning {
 
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
-        self.names.extend(canonical_item_names(item));
+        self.names.extend(comparable_names(item));
         self.keys.extend(sync_key(item));
     }
 
     fn contains(&self, item: &Item) -> bool {
-        canonical_item_names(item)
+        comparable_names(item)
             .iter()
             .all(|name| self.names.contains(name))
     }
-}
-
-/// Returns the registry-independent names of an item. A permission has one name for each action.
-fn canonical_item_names(item: &Item) -> Vec<String> {
-    let Item::Permission(permission) = item else {
-        return vec![item.label()];
-    };
-    let name = |action| {
-        format!(
-            "permission {} {} {action}",
-            permission.role,
-            normalize_default_namespace(&permission.resource)
-        )
-    };
-    permission.action.chars().map(name).collect()
 }
 
 impl RemoteOnlyScan<'_> {
@@ -107,7 +95,7 @@ impl RemoteOnlyScan<'_> {
             while let Some(event) = receiver.recv().await {
                 match event {
                     SourceEvent::Item(item) if !local_items.contains(&item) && !item.is_sync_marker() => {
-                        target_only.push((sync_key(&item), item.label()))
+                        target_only.push(without_content(item))
                     }
                     SourceEvent::Skipped(skipped)
                         if skipped.is_failure && !local_items.names.contains(&skipped.what) =>
@@ -129,28 +117,93 @@ impl RemoteOnlyScan<'_> {
             .into_iter()
             .chain((is_pruning_unsafe && self.pruning.is_on()).then(|| not_pruned.to_owned()))
         {
-            let what = "scan for items that exist only in the target registry".to_owned();
+            let what = TARGET_ONLY_CHECK.to_owned();
             report.add_skipped(SkippedItem {
                 what,
                 why,
-                is_failure: self.pruning.is_on(),
+                is_failure: true,
             });
         }
         for skipped in unreadable {
-            report.add_target_only_item(skipped.what, &skipped.why);
+            add_finding(report, skipped.what, &skipped.why, Difference::Unverifiable);
         }
         if is_pruning_unsafe {
-            for (_, label) in target_only {
-                report.add_target_only_item(label, "was not found in the source");
+            for item in target_only {
+                // Without a quorum, nothing else fails the export.
+                let has_base = sync_key(&item).is_some_and(|key| self.pass.base.has_synced(&key));
+                let difference = if has_base {
+                    Difference::Outdated
+                } else {
+                    Difference::Unverifiable
+                };
+                add_finding(report, item.label(), "was not found in the source", difference);
             }
             return Ok(());
         }
-        self.prune_all(target_only, local_items, report).await
+
+        let (accounts, others): (Vec<_>, Vec<_>) = target_only.into_iter().partition(Item::is_account);
+        self.report_accounts(&accounts, report).await;
+        self.prune_all(others, local_items, report).await
+    }
+
+    /// Reports the users, roles and permissions that only the target has. An export never removes them.
+    async fn report_accounts(&mut self, accounts: &[Item], report: &mut Report) {
+        if accounts.is_empty() {
+            return;
+        }
+        let registry = &self.pass.base.registry;
+        let imported = match registry.inventory(&mut self.clients.source).await {
+            Ok(inventory) => inventory.imported_accounts,
+            Err(error) => {
+                add_failed_check(report, "scan for revoked access", &error);
+                BTreeSet::new()
+            }
+        };
+
+        for account in accounts {
+            let was_imported = comparable_names(account)
+                .iter()
+                .any(|name| imported.contains(name));
+            let (state, difference) = if was_imported {
+                (
+                    "was imported, and then removed in the source",
+                    Difference::Outdated,
+                )
+            } else {
+                (ONLY_IN_TARGET, Difference::Unrelated)
+            };
+            let removal = removal_command(account).unwrap_or_default();
+            let reason = format!(
+                "{state}; to remove it, use the console of the target, or run `{removal} --url {}`",
+                registry.address
+            );
+            add_finding(report, account.label(), &reason, difference);
+        }
+    }
+
+    /// Reports an item that only the target has, and that an export cannot delete.
+    fn report_unprunable(&self, item: Item, report: &mut Report) {
+        let label = item.label();
+        // The settings of a service can expire, which is no deletion.
+        let key = sync_key(&item).filter(|key| !matches!(key, SyncKey::Service(_)));
+        let difference = key.map_or(Difference::Unrelated, |key| {
+            let items = Sides {
+                local: None,
+                remote: Some(item.into()),
+            };
+            Difference::of_missing_item(&self.pass.decide(&key, items, false).decision, SyncSide::Remote)
+        });
+        let reason = if difference == Difference::Outdated {
+            "deleted in the source; delete it in the console of the target"
+        } else {
+            ONLY_IN_TARGET
+        };
+        add_finding(report, label, reason, difference);
     }
 
     async fn prune_all(
         &mut self,
-        target_only: Vec<(Option<SyncKey>, String)>,
+        target_only: Vec<Item>,
         local_items: &LocalItems,
         report: &mut Report,
     ) -> Result<(), Failure> {
@@ -162,23 +215,21 @@ impl RemoteOnlyScan<'_> {
             .iter()
             .filter(|(key, bases)| !bases.own.is_tombstone() && !local_items.keys.contains(key));
         let mut labels = BTreeMap::from_iter(unlisted_bases.map(|(key, _)| (key.clone(), None)));
-        for (key, label) in target_only {
-            match key.filter(is_prunable) {
-                Some(key) => drop(labels.insert(key, Some(label))),
-                None => report.add_target_only_item(label, ONLY_IN_TARGET),
+        for item in target_only {
+            match sync_key(&item).filter(is_prunable) {
+                Some(key) => drop(labels.insert(key, Some(item.label()))),
+                None => self.report_unprunable(item, report),
             }
         }
         for (key, label) in labels.into_iter().filter(|(key, _)| is_prunable(key)) {
             let label = label.unwrap_or_else(|| key.to_string());
             match Box::pin(self.prune(&key)).await {
                 Ok(PruneOutcome::NothingToReport) => {}
-                Ok(PruneOutcome::Kept(reason)) => report.add_target_only_item(label, reason),
+                Ok(PruneOutcome::Kept(reason, difference)) => add_finding(report, label, reason, difference),
                 Ok(PruneOutcome::Result(result)) => report.add(label, result),
                 // This cluster rejects some names that Nacos allows.
-                Err(ClientError::Refused(reason))
-                    if !self.pruning.is_on() || !self.pass.base.items.contains_key(&key) =>
-                {
-                    report.add_target_only_item(label, &reason);
+                Err(ClientError::Refused(reason)) if !self.pass.base.items.contains_key(&key) => {
+                    add_finding(report, label, &reason, Difference::Unrelated);
                 }
                 Err(error) => add_result(report, label, Err(error))?,
             }
@@ -219,7 +270,7 @@ impl RemoteOnlyScan<'_> {
         // A provider that has moved back looks like one that was deleted, so only the user can decide.
         if needs_remote_deletion && is_running && self.pruning != Pruning::IncludingRunning {
             pass.record_comparison(&comparison);
-            return Ok(PruneOutcome::Kept(RUNNING_IN_TARGET));
+            return Ok(PruneOutcome::Kept(RUNNING_IN_TARGET, Difference::Outdated));
         }
         if comparison.decision.hold.is_some() || (needs_remote_deletion && self.pruning.is_on()) {
             return pass
@@ -228,17 +279,37 @@ impl RemoteOnlyScan<'_> {
                 .map(PruneOutcome::Result);
         }
         pass.record_comparison(&comparison);
-        Ok(match comparison.items.remote {
-            None => PruneOutcome::NothingToReport,
-            _ if needs_remote_deletion => {
-                PruneOutcome::Kept("deleted in the source; use --prune to delete it in the target")
+        if comparison.items.remote.is_none() {
+            return Ok(PruneOutcome::NothingToReport);
+        }
+        let difference = Difference::of_missing_item(&comparison.decision, SyncSide::Remote);
+        let reason = match difference {
+            Difference::Outdated => "deleted in the source; use --prune to delete it in the target",
+            Difference::ChangedInTarget => {
+                "conflict: deleted in the source and changed in the target; kept in the target"
             }
-            _ if comparison.decision.conflicts.local => PruneOutcome::Kept(
-                "conflict: deleted in the source and changed in the target; kept in the target",
-            ),
-            _ => PruneOutcome::Kept(ONLY_IN_TARGET),
-        })
+            Difference::Unrelated | Difference::Unverifiable => ONLY_IN_TARGET,
+        };
+        Ok(PruneOutcome::Kept(reason, difference))
     }
+}
+
+fn add_finding(report: &mut Report, item: String, reason: &str, difference: Difference) {
+    report.add_target_only_item(Finding {
+        item,
+        reason: reason.to_owned(),
+        difference,
+    });
+}
+
+/// Frees the content of a config, which is read again before it is compared.
+fn without_content(mut item: Item) -> Item {
+    match &mut item {
+        Item::Config(config) => config.content = String::new(),
+        Item::Resource(resource) => resource.content = Default::default(),
+        _ => {}
+    }
+    item
 }
 
 fn is_prunable(key: &SyncKey) -> bool {
@@ -253,7 +324,7 @@ fn is_prunable(key: &SyncKey) -> bool {
 enum PruneOutcome {
     /// There is nothing to report: neither side has the item, or it was created during the export.
     NothingToReport,
-    Kept(&'static str),
+    Kept(&'static str, Difference),
     Result(ItemImportResult),
 }
 

@@ -23,7 +23,7 @@ const STORE_ATTEMPTS_MAX: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct ExportBase {
-    registry: NamedRegistry,
+    pub(super) registry: NamedRegistry,
     /// The bases as of the start of the export.
     pub(super) items: BTreeMap<SyncKey, KnownBases>,
     /// Whether the bases cover gray versions. If so, a gray version without a base has never been synced.
@@ -95,6 +95,13 @@ impl ExportBase {
     /// Whether at least one item has a base. Without a base, the export cannot know which side changed an item.
     pub(super) fn exists(&self) -> bool {
         self.items.values().any(|bases| bases.own.synced.is_some())
+    }
+
+    /// Whether both sides had the item when it was last compared.
+    pub(super) fn has_synced(&self, key: &SyncKey) -> bool {
+        self.items
+            .get(key)
+            .is_some_and(|bases| bases.own.synced.is_some())
     }
 
     /// Whether the cluster has failed to store a base, for example because it has no quorum.

@@ -80,7 +80,10 @@ impl SyncedExport<'_> {
             {
                 let reason = "this gray release was imported and has since been stopped in the target; publish it again \
                     in this cluster to export it";
-                return Ok(ItemImportResult::new(Outcome::Kept, reason));
+                return Ok(ItemImportResult {
+                    is_newer: true,
+                    ..ItemImportResult::new(Outcome::Kept, reason)
+                });
             }
             Some(Item::Instance(instance))
                 if needs_creation && self.is_in_other_cluster(&mut clients.target, instance).await? =>
@@ -185,11 +188,9 @@ impl SyncedExport<'_> {
                 if !uses_secrets {
                     self.record_comparison(comparison);
                 }
-                // If the target has lost all its data, the export must not skip its items and report success.
-                return Ok(ItemImportResult {
-                    is_newer: kept.is_newer && !self.base.is_remote_emptied,
-                    ..kept
-                });
+                // No export can rename that namespace, so it is no failure.
+                let is_newer = kept.is_newer || !can_update;
+                return Ok(ItemImportResult { is_newer, ..kept });
             }
         };
         if !self.dry_run {
@@ -248,11 +249,7 @@ impl SyncedExport<'_> {
         gray: &GrayVersionItem,
     ) -> Result<bool> {
         let name = &gray.config.name;
-        let is_synced = self
-            .base
-            .items
-            .get(&SyncKey::Config(name.config_key()))
-            .is_some_and(|bases| bases.own.synced.is_some());
+        let is_synced = self.base.has_synced(&SyncKey::Config(name.config_key()));
         if self.base.knows_gray_versions || self.ignores_base || !is_synced || gray.rule.kind != "beta" {
             return Ok(false);
         }

@@ -10,6 +10,7 @@ use domain::ai::prompts_and_skills;
 use domain::follow::SyncKey;
 use migration::item::Item;
 use migration::live_server::SourceProduct;
+use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync::{group_by_address, sync_key};
 
@@ -119,6 +120,10 @@ impl TargetRegistry {
                 self.accounts
                     .export_permission(client, &permission, pass.dry_run)
                     .await
+            }
+            (_, Item::User(user)) => {
+                report.notices.add(Topic::Passwords, Some(user.user));
+                Ok(Outcome::Equal.into())
             }
             _ => Ok(Outcome::Equal.into()),
         };

@@ -1,5 +1,6 @@
 //! Formats the import report: one line for each imported or skipped item.
 
+use client::ClientError;
 use migration::item::SkippedItem;
 use migration::notice::{Notice, Topic};
 use migration::report::DELETED_REASON;
@@ -30,15 +31,15 @@ pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     Output::text(report_text(report, is_dry_run))
 }
 
-/// Prints the conflicts of a command that fails before it has a report. Its next run would find these items equal.
-pub(crate) fn print_conflicts(report: &Report) {
-    for (item, it) in report
-        .items()
-        .iter()
-        .filter(|(_, it)| it.why.starts_with("conflict"))
-    {
-        engine::terminal::print_error(sanitize_line(&format!("{item}: {}", it.why)));
-    }
+/// Reports a check that could not run. That is no failure if the server will never allow it: an imported administrator
+/// closes the admin API to an anonymous user, and a server of the previous release does not have every route.
+pub(crate) fn add_failed_check(report: &mut Report, check: &str, error: &ClientError) {
+    let is_unavailable = matches!(error, ClientError::NotAllowed(_) | ClientError::NotFound(_));
+    report.add_skipped(SkippedItem {
+        what: check.to_owned(),
+        why: error.to_string(),
+        is_failure: !is_unavailable && !error.is_unsupported(),
+    });
 }
 
 /// Formats the items, one per line, and their counts.
@@ -109,13 +110,20 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     }
     if let Some(why) = &report.abort_reason {
         text.push_str(&format!(
-            "{}\nReading the source was interrupted. Run the command again; items that are already identical are \
+            "{}\nThe command was interrupted. Run it again; items that are already identical are \
              skipped.\n",
             sanitize_line(why)
         ));
     }
     text.push_str(&notices_text(&notices));
     text.push_str(&comparison_text(report));
+    if report.outdated_count() > 0 {
+        text.push_str(&format!(
+            "The target is outdated in {}. Follow the lines marked with ! and ?, or use --policy skip to keep what \
+             the target has.\n",
+            format_count(report.outdated_count(), "item")
+        ));
+    }
     text
 }
 
@@ -152,10 +160,10 @@ fn comparison_text(report: &Report) -> String {
                 names.len()
             )
         }
-        Some(_) if report.newer_config_count() > 0 => format!(
-            "Configs kept because they were changed in the target: {} of {count}. All others have the same MD5 on \
+        Some(_) if report.kept_config_count() > 0 => format!(
+            "Configs kept as they are in the target: {} of {count}. All others have the same MD5 on \
              both sides.\n",
-            report.newer_config_count()
+            report.kept_config_count()
         ),
         Some(_) if report.notices.has_topic(Topic::Decrypted) => {
             format!(

@@ -57,6 +57,15 @@ pub(crate) fn first_malformed_line(text: &str) -> usize {
     before.filter(|character| *character == '\n').count() + 1
 }
 
+/// Quotes a text for a POSIX shell, if it needs that.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |character: char| character.is_alphanumeric() || "-_./:".contains(character);
+    if text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

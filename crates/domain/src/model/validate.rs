@@ -87,6 +87,11 @@ pub fn allow_any_characters() {
     CHARACTER_CHECK_ENABLED.store(false, Relaxed);
 }
 
+/// Whether [`allow_any_characters`] was called.
+pub fn allows_any_characters() -> bool {
+    !CHARACTER_CHECK_ENABLED.load(Relaxed)
+}
+
 /// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name that
 /// Nacos uses.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

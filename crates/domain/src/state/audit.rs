@@ -60,7 +60,7 @@ pub struct Record {
     /// 4.
     pub release: u64,
     /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded
-    /// since feature level 4. Since level 9, it can also be [`Record::IMPORTED_DETAIL`].
+    /// since feature level 4. Since level 9, it can also name the source of an import; see [`Record::import_source`].
     pub detail: String,
 }
 
@@ -68,8 +68,13 @@ impl Record {
     /// The detail of an audit row that records a new webhook.
     pub const WEBHOOK_ADDED_DETAIL: &str = "added";
 
-    /// The detail of an audit row that records a user, password, role or permission from an import.
-    pub const IMPORTED_DETAIL: &str = "imported";
+    /// Begins the detail of an audit row that records a user, password, role or permission from an import.
+    pub const IMPORTED_DETAIL_PREFIX: &str = "imported from ";
+
+    /// Returns the address of the registry from which an import has copied the account; empty if it named none.
+    pub fn import_source(&self) -> Option<&str> {
+        self.detail.strip_prefix(Record::IMPORTED_DETAIL_PREFIX)
+    }
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
     pub fn version_change(&self) -> Option<VersionChange> {

@@ -179,7 +179,7 @@ pub struct Author {
     /// 0 in the first log entry of a release, and the ID of that entry in later ones.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
-    /// together with `release`. An import marks its changes of accounts with the reason `imported`.
+    /// together with `release`. An import marks its changes of accounts with a reason that names its source.
     pub reason: String,
 }
 

@@ -5,6 +5,8 @@
 
 use std::path::Path;
 
+use domain::model::text::shell_word;
+
 use super::sources::Sources;
 
 /// What the configured data directory contains.
@@ -44,22 +46,13 @@ impl ExistingData {
 }
 
 fn quoted_directory_message(name: &str, quoted: &str, dir: &str) -> String {
-    let from = shell_quote(quoted);
-    let to = shell_quote(dir);
+    let from = shell_word(quoted);
+    let to = shell_word(dir);
     format!(
         "{name}={quoted} means the directory {dir}, which has no data. The data of this node is in {from} under the \
          working directory, with the quotes in its name. To move it, run `mkdir -p {to} && cp -a {from}/. {to}/ && \
          mv {from} {from}.old` in the working directory, and start the node again"
     )
-}
-
-/// Quotes a path as a single shell word.
-fn shell_quote(path: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
-    if path.chars().all(is_plain) {
-        return path.to_owned();
-    }
-    format!("'{}'", path.replace('\'', "'\\''"))
 }
 
 #[cfg(test)]
@@ -68,8 +61,8 @@ mod tests {
 
     #[test]
     fn paths_are_quoted_as_one_shell_word() {
-        assert_eq!(shell_quote("/data/db-1"), "/data/db-1");
-        assert_eq!(shell_quote("\"/data\""), "'\"/data\"'");
-        assert_eq!(shell_quote("'/a b'"), r"''\''/a b'\'''");
+        assert_eq!(shell_word("/data/db-1"), "/data/db-1");
+        assert_eq!(shell_word("\"/data\""), "'\"/data\"'");
+        assert_eq!(shell_word("'/a b'"), r"''\''/a b'\'''");
     }
 }

@@ -19,6 +19,7 @@ use rnacos_service::imports::{ImportOptions, ImportSource};
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v3/console/rnacos/import"     Console Users Leader V3 import [Copies];
+    Get    "/v3/console/rnacos/import/inventory" Console Users Leader V3 get_inventory;
     Get    "/v3/console/rnacos/import/job" Console Users Log V3 get_import_job;
     Post   "/v3/console/rnacos/import/job" Console Users Leader V3 start_import [Upload];
     Delete "/v3/console/rnacos/import/job" Console Users Log V3 cancel;
@@ -56,14 +57,23 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
             );
             return Err(Error::Invalid(reason));
         }
-        let results = services.migration.importer.import(items, &options).await?;
+        let done = services.migration.importer.import(items, &options).await?;
         let importer = &services.migration.importer;
         Ok(ImportResultsJson {
-            results,
+            results: done.results,
+            broken_off: done.interruption,
             met: importer.suppressed_warning_topics(),
             stores_base: true,
         })
     })
+}
+
+/// Lists the items of this cluster, for a comparison with the registry at the address `source`.
+fn get_inventory(call: Call<'_>) -> Result<HandlerOutput> {
+    let source = call.params.get("source");
+    let source = parse_registry(&call, source.ok_or(Error::missing_parameter("source"))?)?;
+    let dependencies = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(dependencies.inventory(source))
 }
 
 /// Parses the import options from the parameters `policy`, `ignoreBase` and `dryRun`.

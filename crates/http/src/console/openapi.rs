@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use migration::inventory::Inventory;
 use migration::item::Item;
 use migration::last_synced::{BaseUpdates, LastSyncedJson, SelectedBase};
 
@@ -436,6 +437,13 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
             "Address of the source registry. The last-synced state of the imported items is stored for this address.";
         Optional "since": u64, "The revision of the base before the source was read. Items synced later are kept.";
     } => v3_json::<ImportResultsJson<Topic>>();
+
+    /// Lists the items of this cluster, and what it means if another registry does not have them.
+    Get "/v3/console/rnacos/import/inventory" getImportInventory {
+        Required "source": String, "Address of the other registry.";
+        Optional "sameAs": String, "Another address of the same registry.";
+        Optional "resembles": String, "Comma-separated IDs of the registries that have mostly the same configs.";
+    } => v3_json::<Inventory>();
 
     /// Returns the running or latest import job, or null if there was none.
     Get "/v3/console/rnacos/import/job" getImportJob => v3_json::<Option<JobStatus>>();

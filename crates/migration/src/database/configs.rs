@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use domain::model::Md5;
+
 use super::rows::{config_attributes, config_content, parse_history_row, string_column};
 use super::{
     CONFIG_TABLE, CONTENT_BYTES_COLUMN, DatabaseReader, HISTORY_TABLE, MODIFIED_MS_COLUMN, Query, Row,
@@ -179,6 +181,11 @@ impl<T: Tables> DatabaseReader<'_, T> {
                     continue;
                 }
             };
+            let stored_md5 = Md5::from_hex(&string_column(&row, "md5"));
+            if stored_md5.is_some_and(|md5| md5 != Md5::of(content.as_bytes())) {
+                self.emit(SourceEvent::Notice(Topic::OutdatedMd5s, Some(name.to_string())))
+                    .await?;
+            }
             let mut place = places.remove(&name).unwrap_or_default();
             let size = place.keep_newest_history_rows(&sizes);
             if place.dropped > 0 {

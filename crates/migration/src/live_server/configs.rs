@@ -57,6 +57,9 @@ impl ServerReader<'_> {
         if config.is_decrypted {
             self.emit_notice(Topic::Decrypted, &name).await?;
         }
+        if !is_cipher_data_id(&name.name) && !config.md5.is_empty() && !config.has_md5(&config.md5) {
+            self.emit_notice(Topic::OutdatedMd5s, &name).await?;
+        }
         let gray_versions = self.read_gray_versions(&name).await?;
         self.emit(Item::Config(Box::new(Config {
             name: name.clone(),

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{ServerReader, SourceProduct};
 use crate::item::{self, Item, ItemName, Service, SkippedItem, SourceEvent};
+use crate::name_rules;
 use crate::notice::Topic;
 use crate::source::{Result, SourceError};
 
@@ -15,6 +16,9 @@ impl ServerReader<'_> {
     pub(super) async fn read_services(&mut self, namespace: &str) -> Result<()> {
         for service in self.client.services(namespace, "").await? {
             let name = ItemName::new(namespace, &service.group, &service.name);
+            if let Some(topic) = name_rules::check_service(&name) {
+                self.emit_notice(topic, &format!("service {name}")).await?;
+            }
             match self.read_service(&name).await {
                 Err(SourceError::Client(ClientError::Refused(reason))) => {
                     self.emit(SkippedItem::failure_event(format!("service {name}"), reason))
@@ -28,8 +32,27 @@ impl ServerReader<'_> {
         Ok(())
     }
 
+    /// Warns about an instance whose application would behave differently after the switch.
+    async fn emit_instance_notices(&self, service: &ItemName, instance: &Instance) -> Result<()> {
+        let label = || {
+            let address = address::join_host_port(&instance.ip, &instance.port);
+            format!("instance {address} of {service}")
+        };
+        if let Some(topic) = name_rules::check_instance(instance) {
+            self.emit_notice(topic, &label()).await?;
+        }
+        let has_no_weight = instance.weight.parse::<f64>().is_ok_and(|weight| weight <= 0.0);
+        if instance.ephemeral != "false" && (instance.enabled == "false" || has_no_weight) {
+            self.emit_notice(Topic::OfflineInstances, &label()).await?;
+        }
+        Ok(())
+    }
+
     async fn read_service(&mut self, name: &ItemName) -> Result<()> {
         let instances = self.client.instances(name.key()).await?;
+        for instance in &instances {
+            self.emit_instance_notices(name, instance).await?;
+        }
         let (persistent, others): (Vec<_>, Vec<_>) = instances.iter().partition(|it| it.ephemeral == "false");
         if self.kind == SourceProduct::Nacos {
             let mut set = self

@@ -4,6 +4,7 @@ use prost::Message;
 
 use super::accounts::Accounts;
 use super::messages::{Config, Instance, Namespace, User, Version};
+use crate::inventory::ItemKind;
 use crate::item::{self, ConfigHistoryEntry, Item, ItemName, Operation, SkippedItem, SourceEvent};
 use crate::source::{ItemCallback, Result, SourceError};
 use client::Attributes;
@@ -80,6 +81,16 @@ impl RecordConverter {
     /// The callback `each` returns an error.
     pub fn finish(self, each: ItemCallback<'_>) -> Result<()> {
         self.accounts.emit_accounts(each)?;
+        for kind in [
+            ItemKind::Namespace,
+            ItemKind::Config,
+            ItemKind::Instance,
+            ItemKind::User,
+            ItemKind::Role,
+            ItemKind::Permission,
+        ] {
+            each(SourceEvent::Listed(kind))?;
+        }
         if self.mcp > 0 {
             let what = format!("MCP servers and tools ({})", self.mcp);
             each(SkippedItem::skip_event(

@@ -176,11 +176,10 @@ impl Comparison {
                 "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
                 true,
             ),
-            // Without `overwrites`, a change in the target makes the command fail, like any other difference.
             (_, None, Some(_)) => kept_result(
                 "the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to \
                  replace it",
-                overwrites,
+                true,
             ),
             (Some(_), None, None) => kept_result("", false),
             (None, None, None) => Err(Outcome::Equal.into()),

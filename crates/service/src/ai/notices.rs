@@ -1,7 +1,7 @@
 //! Notices about MCP servers and agents whose marked version does not run. Clients get another version then, but gateways
 //! read the configs, and follow the mark. Also notices about MCP servers that are hidden by another one with their name.
 
-use std::borrow::Cow;
+use domain::model::text::shell_word;
 use std::time::Duration;
 
 use super::AiRegistry;
@@ -62,13 +62,4 @@ fn stopped_mark_notice(entry: &impl VersionSelection, noun: &str, command: &str)
     Some(format!(
         "{problem}: start {marked}, or run `rnacos {command} set-latest {name} {served_word} -n {namespace}`"
     ))
-}
-
-/// Quotes a text for a POSIX shell, if it needs that.
-fn shell_word(text: &str) -> Cow<'_, str> {
-    let is_plain = |character: char| character.is_alphanumeric() || "-_./:".contains(character);
-    if text.chars().all(is_plain) {
-        return text.into();
-    }
-    format!("'{}'", text.replace('\'', r"'\''")).into()
 }

@@ -47,8 +47,8 @@ pub struct Caller {
     pub authorization: Option<Authorization>,
     /// The condition and the new sync base for the next write of an import or the registry sync, which takes it.
     pub sync_guard: Option<Arc<Mutex<Option<SyncGuard>>>>,
-    /// Whether the write is a user, role or permission of an import.
-    pub is_importing_accounts: bool,
+    /// The address of the source, if the write is a user, role or permission of an import.
+    pub account_source: Option<Arc<str>>,
 }
 
 impl Caller {
@@ -111,10 +111,9 @@ impl Caller {
             },
             emergency: emergency.unwrap_or_default().to_owned(),
             release: None,
-            reason: if self.is_importing_accounts {
-                Record::IMPORTED_DETAIL.to_owned()
-            } else {
-                String::new()
+            reason: match &self.account_source {
+                Some(address) => format!("{}{address}", Record::IMPORTED_DETAIL_PREFIX),
+                None => String::new(),
             },
         }
     }

@@ -7,6 +7,7 @@ pub(super) mod configs;
 pub(super) mod dubbo_mapping;
 pub(super) mod finish_records;
 pub(super) mod gray_versions;
+pub(super) mod inventory;
 pub(super) mod item_sync;
 pub(super) mod local_items;
 pub(super) mod mcp_namesakes;

@@ -1,5 +1,6 @@
 //! Handles the requests of operators: to preview, start and finish a sync, and to resolve undecided items.
 
+mod accounts;
 mod config_listeners;
 pub(super) mod final_comparison;
 pub mod finish;

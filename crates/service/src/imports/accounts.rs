@@ -14,6 +14,7 @@ use crate::access::Access;
 use crate::access::accounts::check_name;
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
+use crate::follow::RegistryAddress;
 use domain::access::{Actions, DirectoryEdit, DirectoryError, PasswordHash};
 use domain::kinds::Action as AuditAction;
 use engine::error::{Error, Result};
@@ -172,8 +173,9 @@ impl Access {
         edit: DirectoryEdit,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
+        let source = options.registry.as_ref().map(RegistryAddress::address);
         let caller = Caller {
-            is_importing_accounts: true,
+            account_source: Some(source.unwrap_or_default().into()),
             ..options.caller.clone()
         };
         let write = self.accounts.apply_edit(edit, &caller);

@@ -1,7 +1,5 @@
 //! Imports configs, with their history and gray versions.
 
-use std::collections::BTreeSet;
-
 use client::Attributes;
 use migration::item::{
     Config, ConfigHistoryEntry, GrayVersionItem, ItemName, Operation, ReportedAttributes, is_import_message,
@@ -10,9 +8,10 @@ use migration::item::{
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::base::blocking::read_storage;
 use crate::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use crate::release::ValidatedPublish;
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{self, ImportedChange, RuleKind};
-use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
+use domain::model::{ConfigKey, Md5, PageRequest};
 use domain::state::IMPORTED_HISTORY_MAX;
 use engine::error::Result;
 
@@ -51,17 +50,6 @@ impl Configs {
     pub(super) fn content_md5_hex(&self, it: &ItemName) -> Option<String> {
         let entry = self.state.get(&raw_name(it).key().ok()?)?;
         Some(entry.md5.to_string())
-    }
-
-    /// The keys of all configs in these namespaces. Blocks the thread.
-    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<ItemName> {
-        let mut names = Vec::new();
-        for id in namespaces {
-            self.state.for_each_key(&NamespaceId::new(id), |key| {
-                names.push(ItemName::new(id, key.group(), key.data_id()));
-            });
-        }
-        names
     }
 
     /// Whether the beta version of a config was last published by an import.
@@ -123,7 +111,7 @@ impl Configs {
         let earlier = history
             .into_iter()
             .map(|change| to_imported_change(change, &it.name.name));
-        let publication = publication.with_history(earlier.collect()).mark_as_imported();
+        let publication = mark_origin(publication.with_history(earlier.collect()), options);
         notes.extend(self.publish(publication, &options.caller).await?);
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
@@ -172,7 +160,7 @@ impl Configs {
             }),
             ..PublishRequest::with_attributes(raw_name(&config.name), config.content.as_str().into(), &wanted)
         };
-        let mut publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
+        let mut publication = mark_origin(self.prepare_publish(new, &options.caller)?, options);
         // No source records which stable version the content was derived from, so it may be missing a hotfix.
         let has_unknown_base = has_new_content && self.state.get(&key).is_some();
         if has_unknown_base {
@@ -187,6 +175,15 @@ impl Configs {
             );
         }
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
+    }
+}
+
+/// Only a registry shows that applications already get a content as it is. A file may have been written by hand.
+fn mark_origin(publication: ValidatedPublish, options: &ImportOptions) -> ValidatedPublish {
+    if options.registry.is_some() {
+        publication.mark_as_imported()
+    } else {
+        publication.mark_as_imported_from_file()
     }
 }
 

@@ -2,36 +2,31 @@
 //! Only one job runs at a time. The latest job can be queried until the next one starts, even after a restart, because
 //! its report is stored in the data directory.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::mpsc::{self, Receiver};
-use tokio::time::sleep;
 
 use super::source::ImportSource;
-use super::{ImportOptions, Importer, ItemImportResult};
-use crate::base::blocking::read_storage;
+use super::{ImportOptions, Importer};
 use crate::base::dependencies::SharedDependencies;
 use crate::base::node::ThisNode;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use client::ClientError;
 use domain::follow::resembling_registries;
 use domain::model::Reason;
-use domain::naming::ReplicatedNamingValue;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, ItemName, SkippedItem, SourceEvent, instance_label};
+use migration::item::{SkippedItem, SourceEvent};
 use migration::last_synced::source_md5s;
 use migration::report::Report;
 use migration::source::SourceError;
@@ -40,8 +35,6 @@ use migration::source::SourceError;
 const ITEMS_MAX: usize = 1_000_000;
 /// Maximum number of items that the report lists for each outcome.
 const ITEMS_PER_OUTCOME_MAX: usize = 1_000;
-/// Maximum number of attempts to write an import batch. This outlasts a leader election, which takes up to two seconds.
-const BATCH_ATTEMPTS_MAX: u32 = 5;
 
 /// File in the data directory with the status of the last finished job.
 const STATUS_FILE: &str = "import";
@@ -353,6 +346,11 @@ impl ImportJob {
         let (sender, receiver) = mpsc::channel(source.read_ahead_items());
         let is_running = source.is_running_server();
         let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone())).await?;
+        // Read first: an item that a running sync copies in the meantime would look as if the source had deleted it.
+        let inventory = match options.registry.clone().filter(|_| is_running) {
+            Some(registry) => Some(Arc::clone(&importer.sync).inventory(registry).await?),
+            None => None,
+        };
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
@@ -362,11 +360,11 @@ impl ImportJob {
             .report
             .notices
             .remove(&importer.suppressed_warning_topics());
-        if is_running && read.is_ok() && taken.is_ok() {
-            self.report_local_only_configs(importer)
-                .await
-                .map_err(Error::Internal)?;
-            self.report_local_only_instances(importer).await?;
+        if let Some(inventory) = inventory.filter(|_| read.is_ok() && taken.is_ok()) {
+            self.progress
+                .lock()
+                .batcher
+                .report_missing_items(&inventory, is_running);
         }
         if !self.dry_run {
             self.compare_config_contents(importer)
@@ -421,51 +419,6 @@ impl ImportJob {
         Ok(options)
     }
 
-    /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
-    async fn report_local_only_configs(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
-        let importer = Arc::clone(importer);
-        let ids: BTreeSet<_> = {
-            let progress = self.progress.lock();
-            let ids: BTreeSet<_> = progress
-                .batcher
-                .report
-                .md5s
-                .keys()
-                .map(|name| &name.namespace)
-                .collect();
-            ids.into_iter().cloned().collect()
-        };
-        let here = tokio::task::spawn_blocking(move || importer.sync.configs.list_config_names(&ids));
-        let here = here.await.map_err(|error| error.to_string())?;
-        self.progress.lock().batcher.report.add_target_only_configs(here);
-        Ok(())
-    }
-
-    async fn report_local_only_instances(&self, importer: &Importer) -> Result<()> {
-        let namespaces = self.progress.lock().batcher.report.namespaces.clone();
-        let labels = read_storage(&importer.sync.follow.state, move |state| {
-            let mut labels = Vec::new();
-            state.for_each_naming_item(|item| {
-                if let ReplicatedNamingValue::Instance {
-                    service, endpoint, ..
-                } = item
-                    && namespaces.contains(service.namespace())
-                {
-                    let name = ItemName::new(service.namespace(), service.group(), service.name());
-                    labels.push(instance_label(&name, &endpoint.ip, endpoint.port));
-                }
-            })?;
-            Ok(labels)
-        });
-        let labels = labels.await?;
-        self.progress
-            .lock()
-            .batcher
-            .report
-            .add_target_only_instances(labels);
-        Ok(())
-    }
-
     /// Compares the content of all source configs with the current local content.
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
@@ -502,7 +455,7 @@ impl ImportJob {
                 self.import_batch(importer, batch, options).await?;
             }
         }
-        let rest = self.progress.lock().batcher.flush_remaining();
+        let rest = self.progress.lock().batcher.flush_remaining(self.dry_run);
         for batch in rest {
             self.import_batch(importer, batch, options).await?;
         }
@@ -516,10 +469,10 @@ impl ImportJob {
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (items, shown) = batch.into_parts();
-        let results = import_with_retry(importer, items, options).await;
-        let results = results.map_err(|error| error.to_string())?;
-        self.progress.lock().batcher.record_results(shown, results);
-        Ok(())
+        let done = importer.import(items, options).await;
+        let done = done.map_err(|error| error.to_string())?;
+        self.progress.lock().batcher.record_results(shown, done.results);
+        done.interruption.map_or(Ok(()), Err)
     }
 
     /// Records the result of the import job; `None` means that the job was cancelled.
@@ -582,20 +535,4 @@ fn store_job_status(dir: &Path, status: &JobStatus) -> std::io::Result<()> {
     engine::atomic_file::replace(&dir.join(STATUS_FILE), fs::File::options(), |file| {
         file.write_all(&serde_json::to_vec(status)?)
     })
-}
-
-async fn import_with_retry(
-    importer: &Importer,
-    items: Vec<Item>,
-    options: &ImportOptions,
-) -> Result<Vec<ItemImportResult>> {
-    let mut attempt = 1;
-    loop {
-        match importer.import(items.clone(), options).await {
-            // Retrying the batch is safe: items that an earlier attempt wrote now compare as equal.
-            Err(_) if attempt < BATCH_ATTEMPTS_MAX => sleep(Duration::from_secs(1)).await,
-            done => return done,
-        }
-        attempt += 1;
-    }
 }

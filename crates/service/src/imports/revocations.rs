@@ -29,7 +29,7 @@ impl Revocations {
         state.for_each_audit_row(None, |_, row| {
             if let Some(action) = REVOKING_ACTIONS.iter().find(|action| action.name() == row.action) {
                 let target = revoked_access(*action, &row);
-                if row.detail == Record::IMPORTED_DETAIL {
+                if row.import_source().is_some() {
                     imported_passwords.insert(target);
                 } else if *action != AuditAction::UserPassword || !imported_passwords.contains(&target) {
                     found.insert((action.name(), target));

@@ -31,8 +31,9 @@ impl Tracking {
         self.unstored.lock().extend(base);
     }
 
-    pub(super) async fn finish(self) -> Result<()> {
-        self.bases.store(self.unstored.into_inner()).await.map(drop)
+    pub(super) async fn finish(&self) -> Result<()> {
+        let unstored = self.unstored.lock().clone();
+        self.bases.store(unstored).await.map(drop)
     }
 
     /// Whether a local config has the content that it had when it was last imported or synced.

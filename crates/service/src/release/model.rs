@@ -32,6 +32,8 @@ pub(crate) enum References {
     /// Secret references must resolve, unless applications have already got this content with them as literal text.
     #[default]
     Detect,
+    /// Like `Detect`, for imported content that no registry is known to have served.
+    FromFile,
     /// The content was copied from a config that uses secrets, so its secret references must resolve.
     Required,
     /// [`Publish::secrets`] is already final, as in an undo or a password rotation.
@@ -56,6 +58,14 @@ impl ValidatedPublish {
     pub(crate) fn mark_as_imported(mut self) -> ValidatedPublish {
         self.is_copy = true;
         self
+    }
+
+    /// Like [`ValidatedPublish::mark_as_imported`], but references to secrets are checked as in any other publish.
+    pub(crate) fn mark_as_imported_from_file(mut self) -> ValidatedPublish {
+        if self.references == References::Detect {
+            self.references = References::FromFile;
+        }
+        self.mark_as_imported()
     }
 }
 

@@ -136,7 +136,7 @@ impl Releases {
                 LiteralUse::CurrentWithOtherAttributes
             });
         }
-        if is_imported && !stored.uses_secrets() {
+        if is_imported && references != References::FromFile && !stored.uses_secrets() {
             return Ok(LiteralUse::Earlier);
         }
         // A push is no rollback, even if its file has an earlier content.

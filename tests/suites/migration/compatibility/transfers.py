@@ -203,7 +203,7 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
 
     export = ("export", "nacos", remote.url, *OVERWRITE)
     must_contain(
-        fixture.on_node(*export).out,
+        fixture.on_node(*export, code=1).out,
         "? config public/g/deleted: deleted in the source",
         "? config public/g/new-there: exists only in the target",
         "? variant beta of public/g/stopped-here: deleted in the source",

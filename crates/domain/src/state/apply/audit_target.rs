@@ -37,8 +37,8 @@ pub(super) fn audit_target(
 
 /// Marks the audit row of a change that an import has made to an account.
 pub(super) fn mark_imported_account(command: &Command, author: &Author, record: &mut Record) {
-    if matches!(command, Command::Access(_)) && author.reason == Record::IMPORTED_DETAIL {
-        Record::IMPORTED_DETAIL.clone_into(&mut record.detail);
+    if matches!(command, Command::Access(_)) && author.reason.starts_with(Record::IMPORTED_DETAIL_PREFIX) {
+        record.detail.clone_from(&author.reason);
     }
 }
 

@@ -37,6 +37,11 @@ impl RegistryAddress {
         }
     }
 
+    /// The first address of the registry, without credentials.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     /// The ID of the first address of the registry.
     pub fn id(&self) -> RegistryId {
         self.ids.first().copied().unwrap_or_default()

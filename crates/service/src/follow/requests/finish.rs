@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::sleep;
 
+use super::accounts::account_findings;
 use super::final_comparison::{self, parse_finding};
 use super::remaining_clients::RemoteClients;
 use crate::base::blocking::read_storage;
@@ -135,6 +136,9 @@ impl RegistrySync {
             findings.extend(report.failures.iter().filter_map(|line| classify_failure(line)));
         }
         findings.extend(compared);
+        if is_compared {
+            findings.extend(Box::pin(account_findings(self, &task)).await?);
+        }
 
         // The first failure of an item is kept, or else its first warning.
         findings.sort_by_key(|finding| !DifferenceRule::default().is_failure(finding.difference));

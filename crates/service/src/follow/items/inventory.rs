@@ -1,0 +1,165 @@
+//! Lists what this cluster stores, and whether each item was copied from a given registry.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::bases::{BasesByItem, RegistryBaseStore};
+use super::registries::RegistryAddress;
+use crate::base::blocking::read_storage;
+use crate::follow::{SyncDependencies, SyncKey, SyncSide};
+use domain::access::Directory;
+use domain::follow::{KnownRegistry, MergeMode, MergeRules, RegistryId, Sides, SyncKeyRange, decide};
+use domain::kinds::Action;
+use domain::naming::ReplicatedNamingValue;
+use domain::state::{ReadError, Reader, Record};
+use engine::clock;
+use engine::cluster::BoxFuture;
+use migration::difference::Difference;
+use migration::inventory::{Inventory, StoredItem, comparable_names, permission_names, role_name};
+use migration::item::{Item, Permission, Role, User};
+
+impl SyncDependencies {
+    /// Lists the namespaces, configs, persistent instances and accounts, and the gray versions that have a base.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub fn inventory(
+        self: Arc<Self>,
+        source: RegistryAddress,
+    ) -> BoxFuture<'static, engine::error::Result<Inventory>> {
+        Box::pin(async move {
+            let store = RegistryBaseStore::new(&self.follow, source);
+            let bases = store.load(vec![SyncKeyRange::All]).await?;
+            let registry = store.registry().clone();
+
+            let reader = Arc::clone(&self.follow.state);
+            read_storage(&reader, move |state| {
+                let mut inventory = account_inventory(state, &registry)?;
+                let keys = stored_keys(state, &bases)?;
+                let items = keys.iter().filter_map(|key| self.stored_item(key, &bases));
+                inventory.items.extend(items);
+                Ok(inventory)
+            })
+            .await
+        })
+    }
+
+    fn stored_item(&self, key: &SyncKey, bases: &BasesByItem) -> Option<StoredItem> {
+        let local = self
+            .local_item(key)
+            .filter(|local| !local.item.is_sync_marker())?;
+        let Some(bases) = bases.get(key) else {
+            return StoredItem::new(&local.item, Difference::Unrelated);
+        };
+        let versions = Sides {
+            local: Some(&local.fingerprint),
+            remote: None,
+        };
+        let rules = MergeRules {
+            winner: SyncSide::Remote,
+            mode: MergeMode::OneWay,
+            now_ms: clock::wall_ms(),
+        };
+        let decision = decide(versions, bases, rules);
+        StoredItem::new(
+            &local.item,
+            Difference::of_missing_item(&decision, SyncSide::Local),
+        )
+    }
+}
+
+/// The keys of all configs and persistent instances, and of the other items that have a base.
+fn stored_keys(state: &Reader, bases: &BasesByItem) -> Result<BTreeSet<SyncKey>, ReadError> {
+    let mut keys = BTreeSet::from_iter(bases.keys().cloned());
+    for namespace in state.config_namespaces() {
+        state.for_each_key(&namespace, |key| {
+            keys.insert(SyncKey::Config(key.clone()));
+        });
+    }
+    state.for_each_naming_item(|item| {
+        if let ReplicatedNamingValue::Instance {
+            service, endpoint, ..
+        } = item
+        {
+            keys.insert(SyncKey::Persistent(service, endpoint));
+        }
+    })?;
+    Ok(keys)
+}
+
+/// Lists the users, roles and permissions. Blocks the thread.
+pub(in crate::follow) fn account_inventory(
+    state: &Reader,
+    source: &KnownRegistry,
+) -> Result<Inventory, ReadError> {
+    let imported_accounts = imported_accounts(state, source)?;
+    let mut items = Vec::new();
+    for account in local_accounts(&state.access_directory()) {
+        let names = comparable_names(&account);
+        let if_missing = if names.iter().any(|name| imported_accounts.contains(name)) {
+            Difference::Outdated
+        } else {
+            Difference::Unrelated
+        };
+        items.extend(StoredItem::new(&account, if_missing));
+    }
+    Ok(Inventory {
+        items,
+        imported_accounts,
+    })
+}
+
+/// The users with their password hashes, the roles and the permissions. No registry has the external accounts.
+pub(in crate::follow) fn local_accounts(directory: &Directory) -> Vec<Item> {
+    let mut accounts = Vec::new();
+    for (name, user) in directory.users().filter(|(_, user)| user.external.is_none()) {
+        accounts.push(Item::User(User {
+            user: name.to_owned(),
+            password: user.password.expose().to_owned(),
+        }));
+        for role in directory.bound_roles(name) {
+            accounts.push(Item::Role(Role {
+                role: role.to_owned(),
+                user: name.to_owned(),
+            }));
+        }
+    }
+    for (role, resource, actions) in directory.permissions() {
+        accounts.push(Item::Permission(Permission {
+            role: role.to_owned(),
+            resource: resource.to_owned(),
+            action: actions.as_str().to_owned(),
+        }));
+    }
+    accounts
+}
+
+/// The comparable names of the accounts whose latest creation in the audit log is an import from `source`.
+fn imported_accounts(state: &Reader, source: &KnownRegistry) -> Result<BTreeSet<String>, ReadError> {
+    let mut is_imported_by_name = BTreeMap::new();
+    // Rows come newest first.
+    state.for_each_audit_row(None, |_, row| {
+        let id = row.import_source().map(RegistryId::from_address);
+        let is_imported = id.is_some_and(|id| source.has_address(id) || source.resembles.contains(&id));
+        for name in created_accounts(&row) {
+            is_imported_by_name.entry(name).or_insert(is_imported);
+        }
+        ControlFlow::Continue(())
+    })?;
+    is_imported_by_name.retain(|_, is_imported| *is_imported);
+    Ok(is_imported_by_name.into_keys().collect())
+}
+
+/// The comparable names of the account that an audit row has created, if any.
+fn created_accounts(row: &Record) -> Vec<String> {
+    match Action::from_name(&row.action) {
+        Some(Action::UserCreate) => vec![format!("user {}", row.target)],
+        Some(Action::RoleBind) => vec![role_name(&row.target)],
+        Some(Action::PermissionGrant) => {
+            let (role_and_resource, actions) = row.target.rsplit_once(' ').unwrap_or_default();
+            permission_names(role_and_resource, actions)
+        }
+        _ => Vec::new(),
+    }
+}
