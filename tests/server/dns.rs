@@ -16,13 +16,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 
 /// A DNS port on loopback.
-struct DnsPort {
+pub(crate) struct DnsPort {
     address: SocketAddr,
     number: String,
 }
 
 impl DnsPort {
-    fn find_free() -> DnsPort {
+    pub(crate) fn find_free() -> DnsPort {
         let port = next_free_port();
         DnsPort {
             address: (Ipv4Addr::LOCALHOST, port).into(),
@@ -30,7 +30,7 @@ impl DnsPort {
         }
     }
 
-    fn setting(&self) -> (&'static str, &str) {
+    pub(crate) fn setting(&self) -> (&'static str, &str) {
         ("RNACOS_DNS_PORT", &self.number)
     }
 
@@ -50,7 +50,7 @@ impl DnsPort {
         .await
     }
 
-    async fn wait_for_response_code(&self, name: &str, code: ResponseCode) -> Message {
+    pub(crate) async fn wait_for_response_code(&self, name: &str, code: ResponseCode) -> Message {
         wait_until(&format!("{name} is answered with {code}"), async || {
             let answer = self.query_udp(name).await;
             if answer.response_code == code {

@@ -1,7 +1,7 @@
 //! End-to-end tests of service discovery over gRPC: responses, which SDKs parse strictly, and pushes to subscribers.
 
 mod across_protocols;
-mod requests;
+pub(crate) mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
 use requests::{

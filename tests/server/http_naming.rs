@@ -252,10 +252,10 @@ async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
     server.close().await;
 }
 
-const JAVA_SDK_USER_AGENT: &str = "Nacos-Java-Client:v1.4.2";
+pub(crate) const JAVA_SDK_USER_AGENT: &str = "Nacos-Java-Client:v1.4.2";
 
 /// The next datagram, decoded like in the SDK, and its sender.
-async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
+pub(crate) async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
     let mut buffer = vec![0; 65_536];
     let received = tokio::time::timeout(Duration::from_secs(60), socket.recv_from(&mut buffer));
     let (length, from) = received.await.expect("a datagram").expect("a socket");

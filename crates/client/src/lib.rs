@@ -358,9 +358,7 @@ impl Client {
 
     async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let response = self.request_v1(verb, path, params).await?;
-        serde_json::from_slice(&response.body).map_err(|error| {
-            ClientError::Refused(format!("the response from {path} is not valid JSON: {error}").into())
-        })
+        response.json(path)
     }
 
     /// Checks the health of the server or, with `only_ready`, its readiness for new clients.

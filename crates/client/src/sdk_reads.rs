@@ -7,7 +7,10 @@ use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
 use super::transport::ApiRequest;
-use super::{Client, ClientError, FullInstance, Product, ResourceKey, Result, first_field_as_string};
+use super::{
+    Client, ClientError, FullInstance, Product, ResourceKey, Result, SYNC_CLIENT_VERSION,
+    first_field_as_string,
+};
 use domain::api::links::SOURCE_HEADER;
 use domain::model::Md5;
 
@@ -23,7 +26,7 @@ pub enum SdkConfigRead {
 }
 
 impl Client {
-    /// The instances that a consumer of a service receives, healthy or not.
+    /// The instances that a consumer of a service receives, healthy or not, without those of a parent namespace.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
@@ -35,10 +38,9 @@ impl Client {
         let (namespace, group, name) = key;
         let grouped = format!("{group}@@{name}");
         let params = [("namespaceId", namespace), ("serviceName", &grouped)];
-        let hosts = match self
-            .request_v1_json(Method::GET, "/v1/ns/instance/list", &params)
-            .await
-        {
+        let request = sync_request("/v1/ns/instance/list", &params);
+        let response = self.send_v1_request(request).await;
+        let hosts = match response.and_then(|response| response.json(request.path)) {
             Ok(mut response) => response.get_mut("hosts").map(Value::take),
             Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.supports_v3 => {
                 // API v3 returns only the clusters that the request names.
@@ -51,7 +53,7 @@ impl Client {
                     ("serviceName", name),
                     ("clusterName", &clusters),
                 ];
-                self.request_v3(Method::GET, "/v3/client/ns/instance/list", &params)
+                self.send_v3_request(sync_request("/v3/client/ns/instance/list", &params))
                     .await?
             }
             Err(error) => return Err(error),
@@ -106,5 +108,15 @@ impl Client {
         let header = |name: &str| response.headers.get(name).and_then(|value| value.to_str().ok());
         let md5 = header("content-md5").unwrap_or_default();
         Ok(of(header("isbeta") == Some("true"), &response.body, md5))
+    }
+}
+
+/// A read that names the sync as its client, so that rnacos returns no inherited instances.
+fn sync_request<'a>(path: &'a str, params: &'a [(&'a str, &'a str)]) -> ApiRequest<'a> {
+    ApiRequest {
+        method: &Method::GET,
+        path,
+        params,
+        headers: &[("user-agent", SYNC_CLIENT_VERSION)],
     }
 }

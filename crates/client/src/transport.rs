@@ -105,6 +105,13 @@ impl HttpResponse {
     pub fn body_text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
     }
+
+    /// Parses the body of a response from `path` as JSON.
+    pub(super) fn json(&self, path: &str) -> Result<serde_json::Value> {
+        serde_json::from_slice(&self.body).map_err(|error| {
+            ClientError::Refused(format!("the response from {path} is not valid JSON: {error}").into())
+        })
+    }
 }
 
 /// A response whose body is still being received.

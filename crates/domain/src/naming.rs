@@ -28,6 +28,7 @@ mod expiry;
 mod grpc_deregister;
 mod health;
 mod health_check_settings;
+mod inheritance;
 pub(crate) mod injected_bugs;
 mod instance;
 mod local_record_keys;
@@ -62,6 +63,7 @@ pub(crate) use early_closes::SECOND_RECONNECT_WINDOW_MS;
 pub(crate) use expiry::ISOLATION_SETTLE_MS;
 pub use health::HealthDetails;
 pub use health_check_settings::{Checker, HttpCheck, InvalidChecker};
+pub use inheritance::{ListSource, ServiceLinks};
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };

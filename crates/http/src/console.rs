@@ -7,6 +7,7 @@ mod dependencies;
 mod dns;
 mod environments;
 mod imports;
+mod inherited_services;
 mod limits;
 mod namespaces;
 mod offline_instances;
@@ -38,6 +39,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     namespaces::ROUTE_TABLE,
     dependencies::ROUTE_TABLE,
     service_stats::ROUTE_TABLE,
+    inherited_services::ROUTE_TABLE,
     session::ROUTE_TABLE,
     environments::ROUTE_TABLE,
     webhooks::ROUTE_TABLE,

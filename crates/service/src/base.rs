@@ -8,6 +8,7 @@ pub(super) mod error_mapping;
 pub mod failure_log;
 pub(super) mod injected_bugs;
 pub mod node;
+pub(crate) mod own_programs;
 pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;

@@ -6,6 +6,7 @@ pub mod clients;
 pub mod early_closes;
 pub mod find;
 pub mod health;
+mod inheritance;
 pub mod lists;
 pub mod lost_services;
 pub mod maintenance;
@@ -24,9 +25,11 @@ use std::sync::Arc;
 use self::switches::SwitchStore;
 use super::base::dependencies::SharedDependencies;
 use super::base::injected_bugs;
+use super::base::own_programs::is_own_program;
 use super::base::readiness::Readiness as LogReadiness;
 use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
+use domain::injected_bugs::{ServerBug, is_enabled};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
 use domain::state::Reader;
@@ -217,16 +220,17 @@ pub fn check_metadata(metadata: &Metadata, max: usize) -> Result<()> {
         .map_err(|invalid| Error::Illegal(format!("{invalid} RNACOS_NAMING_METADATA_MAX sets this limit.")))
 }
 
-/// Validates the clusters in a query and creates the filter.
+/// Validates the clusters in a query and creates the filter. `agent` is the name and version of the client.
 ///
 /// # Errors
 /// The name of a cluster is invalid.
-pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter> {
+pub fn parse_cluster_filter(clusters: &str, healthy_only: bool, agent: &str) -> Result<Filter> {
     validate::clusters(clusters).map_err(illegal_name_error)?;
     let mut filter = Filter {
         clusters: clusters.into(),
         healthy_only,
         with_disabled: false,
+        own_only: is_own_program(agent),
     };
     injected_bugs::inject_filter_bug(&mut filter);
     Ok(filter)
@@ -454,8 +458,8 @@ impl ServiceRegistry {
         }
     }
 
-    /// The JSON of a service for consumers (nacos-protocol.md, "Service JSON"). The bytes are cached until the
-    /// service changes.
+    /// The JSON of a service for applications, which may be inherited (nacos-protocol.md, "Service JSON"). The bytes
+    /// are cached until the service changes.
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
@@ -465,7 +469,7 @@ impl ServiceRegistry {
         filter: &Filter,
         form: ResponseFormat,
     ) -> Result<ResponseLookup> {
-        self.check_service_readable(service)?;
+        self.check_list_readable(service, filter)?;
         Ok(self.discovery.query(service, filter, form))
     }
 
@@ -479,7 +483,29 @@ impl ServiceRegistry {
         })
     }
 
-    /// Checks that the instances of a service can be served, over any protocol.
+    /// Checks that an application can get the instance list of a service. A namespace falls back to its parent only
+    /// if its own service is known to be empty, so each service up to the source must be loaded.
+    ///
+    /// # Errors
+    /// Queries for the service cannot be served yet.
+    pub fn check_list_readable(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
+        self.readiness.check_instances_readable()?;
+        if self.discovery.readiness() == Readiness::Ready {
+            return Ok(());
+        }
+
+        let mut consulted = self
+            .discovery
+            .with_registry(|registry, _| registry.consulted_services(service, filter));
+        if is_enabled(ServerBug::UnloadedServiceInherits) {
+            consulted = Vec::from_iter(consulted.pop());
+        }
+        consulted
+            .iter()
+            .try_for_each(|service| self.check_service_loaded(service))
+    }
+
+    /// Checks that the own instances of a service can be served, over any protocol.
     ///
     /// # Errors
     /// Queries for the service cannot be served yet.

@@ -9,6 +9,7 @@ use super::peer_queries::{PeerQuery, QueriedService, encode_json};
 use super::service_layer::Services;
 use super::webhooks::local_alerts;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use domain::naming::Filter;
 use engine::cluster::BoxFuture;
 use engine::cluster::CALL_REPLY_BYTES_MAX;
 
@@ -147,12 +148,17 @@ impl Services {
                     service,
                     clusters,
                     healthy_only,
+                    own_only,
                     caller,
-                } => encode_json(
-                    &self
-                        .serve_relayed_list(&service, &clusters, healthy_only, caller)
-                        .await?,
-                ),
+                } => {
+                    let filter = Filter {
+                        clusters: clusters.into(),
+                        healthy_only,
+                        with_disabled: false,
+                        own_only,
+                    };
+                    encode_json(&self.serve_relayed_list(&service, &filter, caller).await?)
+                }
                 PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
             };
             response.filter(|response| response.len() < CALL_REPLY_BYTES_MAX)

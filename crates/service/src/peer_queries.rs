@@ -177,6 +177,9 @@ pub(super) enum PeerQuery {
         service: QueriedService,
         clusters: String,
         healthy_only: bool,
+        /// Whether the client gets no inherited instances.
+        #[serde(default)]
+        own_only: bool,
         caller: RelayedCaller,
     },
     /// The requests that would be rejected if authentication were enabled. Returns a list.

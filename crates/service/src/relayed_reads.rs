@@ -216,6 +216,7 @@ impl Services {
             service: QueriedService::from_key(service),
             clusters: filter.clusters.to_string(),
             healthy_only: filter.healthy_only,
+            own_only: filter.own_only,
             caller,
         };
         self.cluster
@@ -229,20 +230,14 @@ impl Services {
     pub(crate) async fn serve_relayed_list(
         &self,
         service: &QueriedService,
-        clusters: &str,
-        healthy_only: bool,
+        filter: &Filter,
         caller: RelayedCaller,
     ) -> Option<String> {
         let key = service.key();
         self.authorize_relayed_read(&caller, Resource::service(&key))
             .await
             .ok()?;
-        let filter = Filter {
-            clusters: clusters.into(),
-            healthy_only,
-            ..Filter::default()
-        };
-        let list = self.local_instance_list(&key, &filter).await.ok()?;
+        let list = self.local_instance_list(&key, filter).await.ok()?;
         String::from_utf8(list.into()).ok()
     }
 

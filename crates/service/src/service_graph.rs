@@ -18,7 +18,7 @@ use super::service_layer::Services;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
-use domain::naming::{Publisher, ServiceCounts};
+use domain::naming::{Filter, Publisher, Registry, ServiceCounts};
 
 /// Maximum number of a service's subscribers whose dependencies are analysed; the rest are only counted.
 const CALLERS_MAX: usize = 1_000;
@@ -52,6 +52,8 @@ pub(super) struct ClientDependencies {
 /// Processes of an application that call a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallerGroup {
+    /// ID of the namespace of these processes, if they inherit the service.
+    pub child_namespace: Option<String>,
     /// The services that these processes provide, which identify them to operators.
     pub services: BTreeSet<ServiceKey>,
     /// Name of the application; may be empty.
@@ -66,6 +68,17 @@ pub struct CallerGroup {
     pub configs: BTreeSet<ConfigKey>,
 }
 
+/// A service that the instances of another one call.
+#[derive(Clone, Debug)]
+pub struct CalledService {
+    /// The name under which they subscribe to it.
+    pub service: ServiceKey,
+    /// The namespace that has the instances, if the service is inherited.
+    pub source: Option<NamespaceId>,
+    /// The numbers of those instances.
+    pub counts: ServiceCounts,
+}
+
 /// The dependencies of a service.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceDependencies {
@@ -74,7 +87,7 @@ pub struct ServiceDependencies {
     /// The analysed callers, grouped by application, largest group first.
     pub callers: Vec<CallerGroup>,
     /// Services that the instances call, with their instance counts.
-    pub called: Vec<(ServiceKey, ServiceCounts)>,
+    pub called: Vec<CalledService>,
     /// Configs that the instances read.
     pub configs: BTreeSet<ConfigKey>,
     /// False if the result may include another process at the same address.
@@ -242,7 +255,7 @@ impl Services {
             .collect()
     }
 
-    /// Groups callers by the services that they provide, their application and their SDK.
+    /// Groups callers by the services that they provide, their application, their SDK and their namespace.
     fn group_callers(
         &self,
         callers: &[Subscriber],
@@ -280,8 +293,10 @@ impl Services {
                 application.to_owned(),
                 one.agent.clone(),
                 address.to_owned(),
+                one.child_namespace.clone(),
             );
             let callers = all.entry(kind).or_default();
+            callers.child_namespace.clone_from(&one.child_namespace);
             callers.services = services;
             callers.application = application.to_owned();
             callers.sdk.clone_from(&one.agent);
@@ -335,9 +350,18 @@ impl Services {
         self.naming.registry.discovery.with_registry(|registry, _| {
             let called = called.into_iter().take(DEPENDENCY_LIST_LENGTH_MAX);
             found.called = called
-                .map(|service| (service.clone(), registry.service_counts(&service)))
+                .map(|service| describe_called_service(registry, &service))
                 .collect();
         });
+    }
+}
+
+fn describe_called_service(registry: &Registry, service: &ServiceKey) -> CalledService {
+    let source = registry.list_source(service, &Filter::default()).service;
+    CalledService {
+        service: service.clone(),
+        source: (*source != *service).then(|| source.namespace_id()),
+        counts: registry.service_counts(&source),
     }
 }
 
@@ -345,7 +369,7 @@ impl Services {
 fn retain_visible(found: &mut ServiceDependencies, naming: &VisibilityFilter, config: &VisibilityFilter) {
     found
         .called
-        .retain(|(service, _)| naming.is_visible(&Resource::service(service)));
+        .retain(|called| naming.is_visible(&Resource::service(&called.service)));
     found
         .configs
         .retain(|key| config.is_visible(&Resource::config(key)));

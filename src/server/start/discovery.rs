@@ -24,6 +24,7 @@ pub(crate) async fn open_registry(
     on_events: RegistryEventCallback,
     capacity: Arc<Capacity>,
 ) -> anyhow::Result<Arc<Discovery>> {
+    let links = state.namespace_links();
     let rows = move || {
         let mut rows = Vec::new();
         match state.for_each_naming_item(|row| rows.push(row)) {
@@ -38,7 +39,9 @@ pub(crate) async fn open_registry(
         rows: Box::new(rows),
         capacity,
     };
-    Ok(run_blocking(move || Discovery::open(parts)).await??)
+    let discovery = run_blocking(move || Discovery::open(parts)).await??;
+    discovery.set_namespace_links(links);
+    Ok(discovery)
 }
 
 /// Reports registry changes to UDP and gRPC subscribers, to the tracker of services that lost all instances,
@@ -57,13 +60,16 @@ pub(crate) fn notify_observers(
     })
 }
 
-/// Passes replicated naming changes to the service registry. Called on the Raft apply thread, in log order.
-pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
+/// Passes replicated naming changes and the links between namespaces to the service registry. Called on the Raft apply
+/// thread, in log order.
+pub(crate) fn on_change(discovery: &Discovery, state: &Reader, events: &[Event]) {
     let mut changes = Vec::new();
     for event in events {
         match event {
             Event::NamingChanged { change, .. } => changes.push(change.clone()),
+            Event::LinkChanged { links, .. } => discovery.set_namespace_links(Arc::clone(links)),
             Event::Reloaded { .. } => {
+                discovery.set_namespace_links(state.namespace_links());
                 // The reloaded data includes all earlier changes.
                 changes.clear();
                 if let Err(error) = discovery.reload() {

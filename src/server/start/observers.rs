@@ -127,7 +127,7 @@ impl Observers {
         let parts = self.clone();
         Box::new(move |events| {
             parts.capacity.set_config_bytes(parts.reader.config_bytes());
-            discovery::on_change(&parts.discovery, &events);
+            discovery::on_change(&parts.discovery, &parts.reader, &events);
             parts.checks.on_change(&events);
             parts.switches.on_change(&events);
             parts.hooks.on_change(&events);

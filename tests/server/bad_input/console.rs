@@ -30,6 +30,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     row("GET", "/v3/console/rnacos/configs", search);
     row("GET", "/v3/console/rnacos/services", pagination_cases(""));
     row(
+        "GET",
+        "/v3/console/rnacos/services/inherited",
+        pagination_cases(""),
+    );
+    row(
         "DELETE",
         "/v3/console/rnacos/services/lost",
         invalid_service_name_cases(""),

@@ -49,7 +49,11 @@ pub struct DependenciesJson {
 
 /// A group of a service's callers, with their application and SDK.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct CallersJson {
+    /// ID of the callers' namespace, if they inherit the service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace_id: Option<String>,
     /// The services that the callers provide.
     pub services: Vec<ServiceKeyJson>,
     /// Name of the application.
@@ -70,9 +74,26 @@ pub struct CalledServiceJson {
     /// Its name.
     #[serde(flatten)]
     pub key: ServiceKeyJson,
+    /// ID of the namespace that has the instances, if the service is inherited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     /// Number of instances.
     pub instances: usize,
     /// Number of healthy instances.
+    pub healthy: usize,
+}
+
+/// A service whose instances applications get from an ancestor of their namespace.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct InheritedServiceJson {
+    /// Its name in the child.
+    #[serde(flatten)]
+    pub key: ServiceKeyJson,
+    /// ID of the namespace that has the instances.
+    pub source: String,
+    /// Number of instances.
+    pub instances: usize,
+    /// Number of healthy instances, without those that were taken offline.
     pub healthy: usize,
 }
 

@@ -75,6 +75,11 @@ impl ServiceKey {
         NamespaceId::new(self.namespace())
     }
 
+    /// The key of the service with the same group and name in another namespace.
+    pub fn in_namespace(&self, namespace: &NamespaceId) -> ServiceKey {
+        ServiceKey::new(namespace, self.group(), self.name())
+    }
+
     /// The grouped name, `group@@service`.
     pub fn grouped_name(&self) -> &str {
         &self.text[self.grouped_at as usize..]

@@ -141,6 +141,7 @@ impl Registry {
             index: &mut self.index,
             events: &mut self.events,
             clocks: &mut self.clocks,
+            inheritance: &mut self.inheritance,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.update_instance_entry(now_ms, service, endpoint, stamp, |entry| {

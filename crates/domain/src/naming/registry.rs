@@ -15,6 +15,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::adoption::Adoptions;
 use super::changelog::{Digest, RecordChangelog};
+use super::inheritance::{Inheritance, ServiceLinks};
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::instance::{HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
@@ -73,6 +74,8 @@ pub enum RegistryEvent {
     /// Another registration has ended for an instance that this connection keeps alive. If the client then proves that
     /// it is alive, the caller must call [`Registry::confirm_registrations`].
     ProbeConnection(Arc<str>),
+    /// A link between namespaces has changed. Contains all links.
+    LinksChanged(Arc<ServiceLinks>),
 }
 
 /// The kind of instances in a service.
@@ -135,6 +138,8 @@ pub struct Registry {
     pub(super) services: ServiceTable,
     /// Services that appear in service lists.
     pub(super) index: service_index::ServiceIndex,
+    /// The links through which namespaces inherit services.
+    pub(super) inheritance: Inheritance,
     /// The instance records that each client connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, RandomSeedHashBuilder>,
     /// Keys of this node's instance records.
@@ -211,6 +216,7 @@ impl Registry {
             clocks: clocks.into(),
             services: ServiceTable::default(),
             index: service_index::ServiceIndex::default(),
+            inheritance: Inheritance::default(),
             connections: HashMap::default(),
             own: LocalRecordKeys::default(),
             changes: RecordChangelog::default(),

@@ -383,6 +383,7 @@ impl Registry {
         self.clocks.observe_list_timestamp(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service).filter(|it| it.stamp < stamp) {
             service.stamp = stamp;
+            self.inheritance.on_peer_timestamp(service);
             self.events
                 .push(RegistryEvent::TimestampRaised(service.key.clone(), stamp));
         }

@@ -16,6 +16,8 @@ pub struct Filter {
     pub healthy_only: bool,
     /// If true, disabled instances are included. Only operators see them.
     pub with_disabled: bool,
+    /// If true, the reader gets no instances of a parent namespace; see [`super::Registry::list_source`].
+    pub own_only: bool,
 }
 
 impl Filter {

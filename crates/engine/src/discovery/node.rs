@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use storage::WatermarkFile;
 use tokio::sync::Notify;
@@ -31,7 +32,10 @@ use crate::cluster::{Link, Links};
 use crate::counted_mutex::CountedMutex;
 use crate::error::{Error, Result};
 use domain::distro::{CLOCK_START_MS, Distro, DistroStats, Membership, REREGISTRATION_WAIT_MS};
-use domain::naming::{Origin, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue, Timestamp};
+use domain::namespace::Links as NamespaceLinks;
+use domain::naming::{
+    Origin, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue, ServiceLinks, Timestamp,
+};
 
 /// Called with the events of each registry change, in order. It is called under the registry lock, so it must not
 /// block.
@@ -62,6 +66,8 @@ pub struct Discovery {
     pub(super) shared: CountedMutex<DiscoveryState>,
     /// The part of the response cache that can be read without the registry lock.
     pub(super) cached_responses: Arc<CacheBuckets>,
+    /// The registry's links between namespaces, for readers without the lock.
+    pub(super) service_links: ArcSwap<ServiceLinks>,
     started: Instant,
     /// Wakes the task that runs timers and sends messages.
     changed: Notify,
@@ -198,6 +204,7 @@ impl Discovery {
                 records_restored: false,
                 sweeps: 0,
             }),
+            service_links: ArcSwap::default(),
             started: clock::now(),
             changed: Notify::new(),
             batch_filled: Notify::new(),
@@ -229,6 +236,19 @@ impl Discovery {
     /// effect.
     pub fn set_disconnect_callback(&self, hang_up: DisconnectClientsFn) {
         let _first = self.disconnect_clients.set(hang_up);
+    }
+
+    /// Sets the links through which namespaces inherit services.
+    pub fn set_namespace_links(&self, links: Arc<NamespaceLinks>) {
+        let mut shared = self.lock();
+        if shared.registry.set_links(self.now_ms(), links) {
+            self.publish_events(&mut shared);
+        }
+    }
+
+    /// The links through which namespaces inherit services.
+    pub fn service_links(&self) -> Arc<ServiceLinks> {
+        self.service_links.load_full()
     }
 
     /// Monotonic time of the registry, in milliseconds.
@@ -270,8 +290,17 @@ impl Discovery {
     /// Publishes the registry's change events, and wakes the task that replicates changes to peers.
     pub(super) fn publish_events(&self, shared: &mut DiscoveryState) {
         let mut events = shared.registry.take_events();
+        if events.is_empty() {
+            return;
+        }
+        // IMPORTANT: this comes first. A reader that sees new links must not get a cached list with an older timestamp.
+        self.cached_responses
+            .raise_query_timestamp_min(shared.registry.source_changed_at());
         events.retain(|event| {
             shared.response_cache.on_event(event);
+            if let RegistryEvent::LinksChanged(links) = event {
+                self.service_links.store(Arc::clone(links));
+            }
             // Clients see no change.
             !matches!(event, RegistryEvent::TimestampRaised(..))
         });

@@ -115,6 +115,10 @@ impl CacheBuckets {
         self.query_timestamp_min.store(stamp.0, Relaxed);
     }
 
+    pub(super) fn raise_query_timestamp_min(&self, stamp: Timestamp) {
+        self.query_timestamp_min.fetch_max(stamp.0, Relaxed);
+    }
+
     fn bucket(&self, number: usize) -> MutexGuard<'_, Bucket> {
         // Cannot panic: there is one map for each bucket.
         let bucket = &self.buckets[number % BUCKET_COUNT];
@@ -285,11 +289,8 @@ impl ResponseCache {
         freshness: Freshness,
     ) -> (Option<Timestamp>, ResponseLookup) {
         let Some((mut content_timestamp, mut stamp)) = registry.service_timestamps(service) else {
-            // The service is not in the registry. Give the empty list a timestamp below that of any registration in the
-            // same millisecond, so that the client accepts the next list.
-            let Timestamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
-                stamp: Timestamp(now.saturating_sub(1)),
+                stamp: registry.unknown_service_timestamp(now_ms),
                 ..View::default()
             };
             return (
@@ -461,7 +462,8 @@ impl ResponseCache {
                     shown.is_outdated = true;
                 }
             }
-            RegistryEvent::Vanished(service) => {
+            // Subscribers in a child may now switch to this service, and must not get a list from before the switch.
+            RegistryEvent::Appeared(service) | RegistryEvent::Vanished(service) => {
                 let removed = self.by_service.bucket_for_service(service).remove(service);
                 self.bytes -= removed.map_or(0, |shown| shown.size_bytes());
             }
@@ -472,7 +474,7 @@ impl ResponseCache {
                     shown.stamp = *stamp;
                 }
             }
-            RegistryEvent::Appeared(_)
+            RegistryEvent::LinksChanged(_)
             | RegistryEvent::Available { .. }
             | RegistryEvent::Unavailable { .. }
             | RegistryEvent::Deleted(_)

@@ -1,6 +1,9 @@
 //! Instance list responses for queries and subscribers. Only a cache miss needs the registry lock, to copy the
 //! instances. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its
 //! own readers.
+//!
+//! A reader in a child namespace always takes the lock briefly, to find the source of its list. It then shares the cached
+//! response of that source with all other namespaces.
 
 use super::node::{Discovery, DiscoveryState};
 use super::rendering::{ResponseFormat, empty_response};
@@ -47,22 +50,30 @@ impl Discovery {
     /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
     /// are returned while the service is unchanged, with a recent timestamp.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> ResponseLookup {
-        if let Some((_, json)) =
-            self.cached_responses
-                .find_rendered(service, filter, form, Freshness::Current)
-        {
-            return ResponseLookup::Ready(json);
-        }
-        let (_, found) = {
-            let mut shared = self.lock();
-            let now_ms = self.now_ms();
-            shared.registry.refresh_timestamp(now_ms, service);
-            shared.find_response(now_ms, service, filter, form, Freshness::Current)
+        let find_cached = |service: &ServiceKey| {
+            let cached = self
+                .cached_responses
+                .find_rendered(service, filter, form, Freshness::Current);
+            cached.map(|(_, json)| ResponseLookup::Ready(json))
         };
+        let may_inherit = self.service_links.load().may_inherit(service, filter);
+        if !may_inherit && let Some(cached) = find_cached(service) {
+            return cached;
+        }
+
+        let mut shared = self.lock();
+        let source = shared.registry.list_source(service, filter).service;
+        if may_inherit && let Some(cached) = find_cached(&source) {
+            return cached;
+        }
+        let now_ms = self.now_ms();
+        shared.registry.refresh_timestamp(now_ms, &source);
+        let (_, found) = shared.find_response(now_ms, &source, filter, form, Freshness::Current);
+        drop(shared);
         self.render_if_quick(found)
     }
 
-    /// Returns the first response to a new subscriber, and the logical timestamp of the state that it reflects;
+    /// Returns the first response to a new subscriber, and the version of its list;
     /// `None` for an unknown service. The timestamp in the response is raised above any that the subscriber may have
     /// received from another node.
     pub fn initial_response(
@@ -74,8 +85,11 @@ impl Discovery {
         let (state, found) = {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
-            shared.registry.raise_timestamp(now_ms, service);
-            shared.find_response(now_ms, service, filter, form, Freshness::Current)
+            let source = shared.registry.list_source(service, filter);
+            shared.registry.raise_timestamp(now_ms, &source.service);
+            let (content, found) =
+                shared.find_response(now_ms, &source.service, filter, form, Freshness::Current);
+            (content.is_some().then(|| source.version(content)), found)
         };
         (state, self.render_if_quick(found))
     }
@@ -86,7 +100,7 @@ impl Discovery {
         self.lock().response_cache.begin_push(service)
     }
 
-    /// Returns the instance list for a subscriber whose last list had the logical timestamp `known`; `None` if there is
+    /// Returns the instance list for a subscriber whose last list had the version `known`; `None` if there is
     /// no newer one to push. The list may lack changes since [`Discovery::begin_push`], which cause another push.
     pub fn response_if_changed(
         &self,
@@ -96,37 +110,57 @@ impl Discovery {
         known: Timestamp,
     ) -> Option<(Timestamp, ResponseLookup)> {
         let is_first = known == Timestamp::default();
+        if !is_first && let Some((version, json)) = self.cached_own_push(service, filter, form, known) {
+            return (version != known).then_some((version, ResponseLookup::Ready(json)));
+        }
+
+        let mut shared = self.lock();
+        let now_ms = self.now_ms();
+        let source = shared.registry.list_source(service, filter);
+        let current = source.version(shared.content_timestamp(&source.service));
+        if !is_first && current == known {
+            return None;
+        }
         let freshness = if is_first {
+            // This node has sent the subscriber nothing yet, but another node may have sent it a higher timestamp,
+            // so raise the local one.
+            shared.registry.raise_timestamp(now_ms, &source.service);
+            Freshness::Current
+        } else if known < source.since {
+            shared.registry.raise_above_earlier_sources(now_ms, &source);
             Freshness::Current
         } else {
             Freshness::SincePush
         };
-        if !is_first
-            && !injected_bugs::is_enabled(ServerBug::PushWithoutInstances)
-            && let Some((state, json)) = self
-                .cached_responses
-                .find_rendered(service, filter, form, freshness)
-        {
-            return (state != known).then_some((state, ResponseLookup::Ready(json)));
+        if injected_bugs::is_enabled(ServerBug::PushWithoutInstances) {
+            let json = empty_response(&shared.registry, &source.service, filter, form);
+            return Some((current, ResponseLookup::Ready(json)));
         }
-        let (state, found) = {
-            let mut shared = self.lock();
-            let current = shared.content_timestamp(service);
-            if current == Some(known) {
-                return None;
-            }
-            if is_first {
-                // This node has sent the subscriber nothing yet, but another node may have sent it a higher timestamp,
-                // so raise the local one.
-                shared.registry.raise_timestamp(self.now_ms(), service);
-            }
-            if injected_bugs::is_enabled(ServerBug::PushWithoutInstances) {
-                let json = empty_response(&shared.registry, service, filter, form);
-                return Some((current.unwrap_or_default(), ResponseLookup::Ready(json)));
-            }
-            shared.find_response(self.now_ms(), service, filter, form, freshness)
-        };
-        (state != Some(known)).then(|| (state.unwrap_or_default(), self.render_if_quick(found)))
+        let (content, found) = shared.find_response(now_ms, &source.service, filter, form, freshness);
+        drop(shared);
+
+        let version = source.version(content);
+        (is_first || version != known).then(|| (version, self.render_if_quick(found)))
+    }
+
+    /// The cached list to push and its version, if the subscriber's source can only be the service itself. Does not
+    /// need the registry lock.
+    fn cached_own_push(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        form: ResponseFormat,
+        known: Timestamp,
+    ) -> Option<(Timestamp, SharedJson)> {
+        let links = self.service_links.load();
+        let may_have_other_source = links.may_inherit(service, filter) || known < links.changed_at();
+        if may_have_other_source || injected_bugs::is_enabled(ServerBug::PushWithoutInstances) {
+            return None;
+        }
+        let (content, json) =
+            self.cached_responses
+                .find_rendered(service, filter, form, Freshness::SincePush)?;
+        Some((content.max(links.changed_at()), json))
     }
 
     /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only

@@ -5,6 +5,9 @@
 //!  on_events ──▶ PushPacer ─────▶ sets dirty flags in batches ───────▶ DirtySet ──▶ renders, sends, waits
 //!   (record)    (schedule)         (once per subscriber)                              for the acknowledgement
 //! ```
+//!
+//! A change is recorded and paced under the key of the changed service. The push task then also wakes the subscribers of
+//! the same name in the namespaces that inherit it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -27,7 +30,7 @@ use crate::counted_mutex::CountedMutex;
 use crate::metrics::NamingPushMetrics as Counters;
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::ServiceKey;
-use domain::naming::{Filter, RegistryEvent};
+use domain::naming::{Filter, RegistryEvent, ServiceLinks};
 
 /// Error: the memory budget for subscriptions is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -85,7 +88,9 @@ struct ServiceSubscriptions {
     listeners: WatchIndex<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
     /// Clients by connection ID.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
-    /// Changed services that have subscribers.
+    /// The links through which subscribers may get the services of other namespaces.
+    links: Arc<ServiceLinks>,
+    /// Changed services that may have subscribers.
     pacing: PushPacer<ServiceKey>,
     /// When the push task took the changes that it is still dispatching.
     dispatching_since: Option<Instant>,
@@ -93,6 +98,20 @@ struct ServiceSubscriptions {
 }
 
 impl ServiceSubscriptions {
+    fn may_have_subscribers(&self, service: &ServiceKey) -> bool {
+        self.listeners.is_watched(service) || self.links.may_be_inherited(service)
+    }
+
+    /// Schedules a push of each subscribed service whose ancestors have changed.
+    fn set_links(&mut self, links: Arc<ServiceLinks>, now: Instant) {
+        for service in self.listeners.watched_names() {
+            if links.has_other_ancestors(&self.links, service) {
+                self.pacing.record_change(service.clone(), now, Duration::ZERO);
+            }
+        }
+        self.links = links;
+    }
+
     /// When the push task has work next.
     fn next_deadline(&self, storm: &SubscriptionStormDetector) -> Option<Instant> {
         let postponed = self.postponed.deadline(storm.empty_at());
@@ -122,7 +141,7 @@ impl NamingPush {
         for event in events {
             match event {
                 RegistryEvent::Changed { .. } if injected_bugs::is_enabled(ServerBug::NeverNotified) => {}
-                RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
+                RegistryEvent::Changed { service, .. } if shared.may_have_subscribers(&service) => {
                     shared.postponed.cancel(&service);
                     shared.pacing.record_change(service, now, delay);
                 }
@@ -131,6 +150,7 @@ impl NamingPush {
                         watcher.marks.mark_dirty(WatcherTask::LivenessCheck, now);
                     }
                 }
+                RegistryEvent::LinksChanged(links) => shared.set_links(links, now),
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
                 RegistryEvent::Vanished(service) => self.fuzzy.on_existence_change(service, false),
                 RegistryEvent::Changed { .. }
@@ -190,16 +210,20 @@ impl NamingPush {
     }
 
     async fn dispatch_changes(&self, begin_push: &(impl Fn(&ServiceKey) -> usize + Send)) {
-        let due = {
+        let (due, links) = {
             let mut shared = self.lock();
             let now = clock::now();
             shared.dispatching_since = Some(now);
-            shared.pacing.take_due(now)
+            (shared.pacing.take_due(now), Arc::clone(&shared.links))
         };
         let mut marked = 0;
         for (service, since) in due {
             let bytes = begin_push(&service);
-            let subscribers = self.notify_subscribers(&service, since, &mut marked).await;
+            let mut subscribers = self.notify_subscribers(&service, since, &mut marked).await;
+            for descendant in links.descendant_services(&service) {
+                subscribers += self.notify_subscribers(&descendant, since, &mut marked).await;
+                yield_periodically(&mut marked).await;
+            }
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
@@ -269,6 +293,11 @@ impl NamingPush {
         let shared = self.lock();
         let watchers = shared.listeners.all_watchers();
         watchers.map(|(_, watcher)| Arc::clone(watcher)).collect()
+    }
+
+    /// Whether any client subscribes to a service.
+    pub fn has_subscribers(&self, service: &ServiceKey) -> bool {
+        self.lock().listeners.is_watched(service)
     }
 
     /// Subscribers of a service, and the clusters that each has requested.

@@ -9,16 +9,18 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::ServiceKey;
-use domain::naming::RegistryEvent;
+use domain::naming::{RegistryEvent, ServiceLinks};
 
 /// Maximum number of subscriptions on this node; they take about 20 MiB. Additional clients are not notified and rely
 /// on polling.
@@ -65,6 +67,8 @@ pub struct UdpPush {
     /// Services that have changed since the last [`UdpPush::take_due`]. They have a separate lock, because it is
     /// acquired under the registry lock.
     changed_services: Mutex<HashSet<ServiceKey>>,
+    /// The latest links between namespaces.
+    links: ArcSwap<ServiceLinks>,
     /// Number of subscriptions. If it is 0, the usual case, changes are not recorded.
     count: AtomicUsize,
     changed: Notify,
@@ -73,6 +77,12 @@ pub struct UdpPush {
 impl UdpPush {
     /// Records changed services. Called under the lock of the registry; takes a short lock.
     pub fn on_events(&self, events: &[RegistryEvent]) {
+        for event in events {
+            if let RegistryEvent::LinksChanged(links) = event {
+                self.links.store(Arc::clone(links));
+                self.changed.notify_one();
+            }
+        }
         if self.count.load(Ordering::Acquire) == 0 || injected_bugs::is_enabled(ServerBug::NeverNotified) {
             return;
         }
@@ -114,6 +124,11 @@ impl UdpPush {
             .collect()
     }
 
+    /// Whether any client may subscribe to a service. Expired subscriptions count until they are removed.
+    pub fn has_subscribers(&self, service: &ServiceKey) -> bool {
+        self.lock().services.contains_key(service)
+    }
+
     /// Addresses of all subscribers.
     pub fn subscriber_addresses(&self, now: Instant) -> BTreeSet<SocketAddr> {
         let subscribers = self.lock();
@@ -145,8 +160,12 @@ impl UdpPush {
     pub fn take_due(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
         let noted = std::mem::take(&mut *self.changed_services.lock());
         let mut subscribers = self.lock();
+        subscribers.set_links(now, self.links.load_full());
         for service in noted {
             subscribers.mark_service_changed(now, &service);
+            for descendant in subscribers.links.descendant_services(&service) {
+                subscribers.mark_service_changed(now, &descendant);
+            }
         }
         subscribers.take_due(now, limit)
     }
@@ -191,6 +210,8 @@ struct Subscribers {
     services: HashMap<ServiceKey, BTreeMap<UdpTarget, Subscriber>>,
     count: usize,
     by_address: HashMap<IpAddr, usize>,
+    /// The links for which all changes have been scheduled.
+    links: Arc<ServiceLinks>,
     /// Subscribers ordered by their next deadline ([`Subscriber::due`]).
     due: BTreeSet<(Instant, UdpNotification)>,
     /// Datagrams that were not acknowledged yet.
@@ -250,6 +271,21 @@ impl Subscribers {
         self.count += 1;
         self.by_address.insert(ip, of_address + 1);
         true
+    }
+
+    /// Schedules a datagram for each subscriber of a service whose ancestors have changed.
+    fn set_links(&mut self, now: Instant, links: Arc<ServiceLinks>) {
+        if Arc::ptr_eq(&links, &self.links) {
+            return;
+        }
+        let relinked = self
+            .services
+            .keys()
+            .filter(|service| links.has_other_ancestors(&self.links, service));
+        for service in Vec::from_iter(relinked.cloned()) {
+            self.mark_service_changed(now, &service);
+        }
+        self.links = links;
     }
 
     fn mark_service_changed(&mut self, now: Instant, service: &ServiceKey) {

@@ -21,7 +21,7 @@ use crate::guard::PermissionCheck;
 use crate::push_permissions::ClientPermissions;
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Instance, InstanceKind};
+use domain::naming::{Filter, Instance, InstanceKind};
 use rnacos_service::Services;
 use rnacos_service::access::AccessRequirement;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
@@ -218,10 +218,10 @@ pub(super) async fn ensure_registry_ready(call: &Call) -> Result<(), Failure> {
     ensure_ready(call, |services| services.naming.registry.check_readable()).await
 }
 
-/// Like [`ensure_registry_ready`], for one service.
-async fn ensure_service_ready(call: &Call, service: &ServiceKey) -> Result<(), Failure> {
+/// Like [`ensure_registry_ready`], for the instance list of one service.
+async fn ensure_service_ready(call: &Call, service: &ServiceKey, filter: &Filter) -> Result<(), Failure> {
     ensure_ready(call, |services| {
-        services.naming.registry.check_service_readable(service)
+        services.naming.registry.check_list_readable(service, filter)
     })
     .await
 }

@@ -10,11 +10,10 @@ use crate::pagination::parse_page_v3;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, VisibilityFilter};
 use domain::api::services::{CalledServiceJson, CallersJson, DependenciesJson};
-use domain::model::ServiceKey;
-use domain::naming::ServiceCounts;
+use domain::model::NamespaceId;
 use engine::error::Result;
 use rnacos_service::clients::processes::ClientProcess;
-use rnacos_service::service_graph::{CallerGroup, ServiceDependencies};
+use rnacos_service::service_graph::{CalledService, CallerGroup, ServiceDependencies};
 
 /// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
 const CONNECTIONS_MAX: usize = 100;
@@ -53,6 +52,7 @@ fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
 
 fn callers_json(callers: CallerGroup) -> CallersJson {
     CallersJson {
+        namespace_id: callers.child_namespace,
         services: callers.services.iter().map(Into::into).collect(),
         application: callers.application,
         sdk: callers.sdk,
@@ -62,11 +62,12 @@ fn callers_json(callers: CallerGroup) -> CallersJson {
     }
 }
 
-fn called_service_json((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServiceJson {
+fn called_service_json(called: &CalledService) -> CalledServiceJson {
     CalledServiceJson {
-        key: key.into(),
-        instances: tally.instances,
-        healthy: tally.serving,
+        key: (&called.service).into(),
+        source: called.source.as_ref().map(NamespaceId::to_string),
+        instances: called.counts.instances,
+        healthy: called.counts.serving,
     }
 }
 

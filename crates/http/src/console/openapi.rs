@@ -26,7 +26,9 @@ use crate::pagination::PageJson;
 use domain::api::clients::{CreatedLimitJson, NumberedLimit};
 use domain::api::configs::{EnvironmentRowJson, EnvironmentsJson, FoundConfigJson};
 use domain::api::links::{ConfigInheritance, InheritedConfigs, LinkChange};
-use domain::api::services::{DependenciesJson, FoundInstanceJson, ServiceOutageJson, UpdatedInstancesJson};
+use domain::api::services::{
+    DependenciesJson, FoundInstanceJson, InheritedServiceJson, ServiceOutageJson, UpdatedInstancesJson,
+};
 use domain::api::sync::FinishSyncResultJson;
 use domain::api::webhooks::CreatedWebhookJson;
 use domain::kinds::StoredKind;
@@ -299,6 +301,12 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "instance": String, "Filters by the address of an instance.";
         Optional "withInstances": String, "`true` omits services without instances.";
     } => v3_json::<SummaryJson<PageWithUnavailableServices<Page<FoundServiceJson>>>>();
+
+    /// Lists the services that applications in a namespace get from its ancestors.
+    Get "/v3/console/rnacos/services/inherited" listInheritedServices [NAMESPACE_PARAMETERS, PAGINATION_PARAMETERS] {
+        Optional "name": String, "Returns only services whose name contains this text.";
+        Optional "groupName": String, "Filters by group.";
+    } => v3_json::<Page<InheritedServiceJson>>();
 
     /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {

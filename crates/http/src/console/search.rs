@@ -41,7 +41,7 @@ const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
 /// Maximum total size of the contents in search results, in bytes. Additional results have no content.
 const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
 
-fn trimmed_param(params: &Params<'_>, name: &str) -> String {
+pub(super) fn trimmed_param(params: &Params<'_>, name: &str) -> String {
     params.get(name).map(str::trim).unwrap_or_default().to_owned()
 }
 

@@ -59,12 +59,12 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let request = call.request;
     let params = &call.params;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
-    let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
+    let agent = request.client_version().unwrap_or_default();
+    let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only, agent)?;
     if services.cluster.relays_reads() {
         // The client is not subscribed to UDP pushes, which would have the stale state of this node.
         return Ok(list_on_stale_node(&call, service, filter));
     }
-    let agent = request.client_version();
     let claimed_ip = params.get("clientIP").unwrap_or_default();
     services.naming.subscribers.subscribe_udp(&UdpSubscribeRequest {
         service: &service,
@@ -72,7 +72,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         port: udp_port(params)?,
         claimed_ip,
         peer: request.notification_address(claimed_ip),
-        agent: agent.unwrap_or_default(),
+        agent,
         app: params.get("app").unwrap_or_default(),
     });
     let registry = &services.naming.registry;

@@ -263,7 +263,7 @@ impl<'a> SubscriberJson<'a> {
             app: &one.app,
             ip: &one.ip,
             port: one.port,
-            namespace_id: service.namespace_id().to_string(),
+            namespace_id: one.namespace_id(service),
             service_name: service.grouped_name(),
             cluster: &one.clusters,
         }

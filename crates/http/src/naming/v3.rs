@@ -97,8 +97,13 @@ fn list_serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
-    let filter = naming::parse_cluster_filter(cluster.unwrap_or_default(), healthy_only)?;
-    let view = call.services.naming.registry.consumer_view(&service, &filter)?;
+    let agent = call.request.client_version().unwrap_or_default();
+    let filter = naming::parse_cluster_filter(cluster.unwrap_or_default(), healthy_only, agent)?;
+    let view = call
+        .services
+        .naming
+        .registry
+        .application_view(&service, &filter)?;
     call.reply(instance_json(&service, &view.hosts, None))
 }
 
@@ -427,7 +432,7 @@ fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
             .page(page.offset(), page.size)?
             .iter()
             .map(|one| SubscriberJson {
-                namespace_id: service.namespace_id().to_string(),
+                namespace_id: one.namespace_id(&service),
                 group_name: service.group().to_owned(),
                 service_name: service.name().to_owned(),
                 ip: one.ip.clone(),

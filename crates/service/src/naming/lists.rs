@@ -141,7 +141,8 @@ pub struct ServiceDescription {
 pub type ListedInstance = (Endpoint, InstanceView);
 
 impl ServiceRegistry {
-    /// Names of the services of a group that the client may see, and their total number.
+    /// Names of the services of a group that an application may see, and their total number. They include those of the
+    /// ancestors whose services the namespace inherits.
     pub fn service_names(
         &self,
         namespace: &NamespaceId,
@@ -150,7 +151,9 @@ impl ServiceRegistry {
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ServiceKey>) {
         injected_bugs::inject_paging_bug(&mut window.skip);
-        if window.take <= SCAN_BATCH_SIZE && visible.is_unrestricted() {
+        let links = self.discovery.service_links();
+        let ancestors = Vec::from_iter(links.namespace_links().service_ancestors(namespace.as_str()));
+        if window.take <= SCAN_BATCH_SIZE && visible.is_unrestricted() && ancestors.is_empty() {
             return self.discovery.with_registry(|registry, _| {
                 let Some(services) = registry.listed_services_in_group(namespace, group) else {
                     return (0, Vec::new());
@@ -160,6 +163,12 @@ impl ServiceRegistry {
             });
         }
         let mut services = self.services_in_group(namespace, group);
+        for ancestor in ancestors {
+            let inherited = self.services_in_group(ancestor, group);
+            services.extend(inherited.iter().map(|service| service.in_namespace(namespace)));
+            services.sort();
+            services.dedup();
+        }
         services.retain(|service| visible.is_visible(&Resource::service(service)));
         let count = services.len();
         let page = services.into_iter().skip(window.skip).take(window.take);
@@ -262,7 +271,8 @@ impl ServiceRegistry {
         }
     }
 
-    fn scan(&self, namespace: &NamespaceId, mut visit: impl FnMut(&Registry, &ServiceKey)) {
+    /// Visits the services of a namespace that appear in service lists.
+    pub(super) fn scan(&self, namespace: &NamespaceId, mut visit: impl FnMut(&Registry, &ServiceKey)) {
         let mut last: Option<ServiceKey> = None;
         loop {
             let (seen, next) = self.discovery.with_registry(|registry, _| {

@@ -42,10 +42,7 @@ impl Subscribers {
     /// Returns this node's statistics of these services, for [`PeerQuery::ServiceNotes`].
     pub(crate) fn local_service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let wall_ms = clock::wall_ms();
-        let now = clock::now();
         let note = |service: &ServiceKey| {
-            let over_grpc = self.naming_push.service_subscribers(service).len();
-            let over_udp = self.udp_push.service_subscribers(now, service).len();
             let oldest_ms = self.registry.discovery.with_registry(|registry, now_ms| {
                 let failing = registry
                     .instances(service)
@@ -55,7 +52,7 @@ impl Subscribers {
                 since.map(|since_ms| now_ms.saturating_sub(since_ms)).max()
             });
             ServiceStats {
-                subscribers: over_grpc + over_udp,
+                subscribers: self.local_subscriber_count(service),
                 failing_since_ms: oldest_ms.map(|age| wall_ms - i64::try_from(age).unwrap_or_default()),
             }
         };

@@ -11,10 +11,11 @@ use crate::clients::load_monitor::Backlog;
 use crate::metrics::Metrics;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
+use domain::naming::Filter;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::PushStatistics;
-use engine::push::{NamingPush, UdpPush};
+use engine::push::{NamingPush, NamingWatcher, UdpPush};
 use engine::shutdown::Shutdown;
 
 /// A client that is notified of changes of a service.
@@ -33,13 +34,24 @@ pub struct Subscriber {
     pub clusters: String,
     /// The subscriber's ID in client lists.
     pub id: String,
+    /// ID of the subscriber's namespace, if it inherits the service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub child_namespace: Option<String>,
 }
 
 impl Subscriber {
+    /// ID of the namespace in which this client has subscribed to `service`.
+    pub fn namespace_id(&self, service: &ServiceKey) -> String {
+        self.child_namespace
+            .clone()
+            .unwrap_or_else(|| service.namespace_id().to_string())
+    }
+
     /// Approximate size of the subscriber in a peer response, in bytes.
     fn estimated_size_bytes(&self) -> usize {
         let texts = [&self.ip, &self.agent, &self.app, &self.clusters, &self.id];
-        100 + texts.iter().map(|text| text.len()).sum::<usize>()
+        let texts = texts.into_iter().chain(&self.child_namespace);
+        100 + texts.map(String::len).sum::<usize>()
     }
 }
 
@@ -164,9 +176,58 @@ impl Subscribers {
         }
     }
 
-    /// Subscribers of a service on this node, sorted by address.
+    /// Subscribers of a service on this node, sorted by address. They include those that inherit it.
     pub fn sorted_local_subscribers(&self, service: &ServiceKey) -> Vec<Subscriber> {
-        let over_udp = self.udp_push.service_subscribers(clock::now(), service);
+        let mut all = Vec::new();
+        for subscribed in self.subscribed_keys(service) {
+            all.extend(self.subscribers_of_key(&subscribed, service));
+        }
+        all.sort();
+        all
+    }
+
+    /// Number of subscribers of a service on this node, including those that inherit it.
+    pub(super) fn local_subscriber_count(&self, service: &ServiceKey) -> usize {
+        let mut count = 0;
+        for subscribed in self.subscribed_keys(service) {
+            count += self.grpc_subscribers(&subscribed, service).len();
+            count += self.udp_push.service_subscribers(clock::now(), &subscribed).len();
+        }
+        count
+    }
+
+    /// The keys under which clients of this node may get a service: its own, and those in the descendants for which no
+    /// nearer instance hides it.
+    fn subscribed_keys(&self, service: &ServiceKey) -> Vec<ServiceKey> {
+        let discovery = &self.registry.discovery;
+        let mut keys = discovery.service_links().descendant_services(service);
+        keys.retain(|key| self.naming_push.has_subscribers(key) || self.udp_push.has_subscribers(key));
+        keys.retain(|key| {
+            let consulted =
+                discovery.with_registry(|registry, _| registry.consulted_services(key, &Filter::default()));
+            consulted.contains(service)
+        });
+        keys.push(service.clone());
+        keys
+    }
+
+    /// The gRPC clients that get `service` through a subscription to `subscribed`.
+    fn grpc_subscribers(
+        &self,
+        subscribed: &ServiceKey,
+        service: &ServiceKey,
+    ) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
+        let mut subscribers = self.naming_push.service_subscribers(subscribed);
+        if subscribed != service {
+            subscribers.retain(|(_, filter)| !filter.own_only);
+        }
+        subscribers
+    }
+
+    /// All clients that get `service` through a subscription to `subscribed`.
+    fn subscribers_of_key(&self, subscribed: &ServiceKey, service: &ServiceKey) -> Vec<Subscriber> {
+        let child_namespace = (subscribed != service).then(|| subscribed.namespace_id().to_string());
+        let over_udp = self.udp_push.service_subscribers(clock::now(), subscribed);
         let over_udp = over_udp.into_iter().map(|(target, who)| Subscriber {
             ip: target.address.ip().to_string(),
             port: target.address.port(),
@@ -174,8 +235,9 @@ impl Subscribers {
             app: who.app.into(),
             clusters: target.clusters.into(),
             id: format!("{}#true", target.address),
+            child_namespace: child_namespace.clone(),
         });
-        let over_grpc = self.naming_push.service_subscribers(service);
+        let over_grpc = self.grpc_subscribers(subscribed, service);
         let over_grpc = over_grpc.into_iter().map(|(watcher, filter)| Subscriber {
             ip: watcher.client.ip.to_string(),
             port: watcher.client.port,
@@ -183,10 +245,9 @@ impl Subscribers {
             app: watcher.client.app.to_string(),
             clusters: filter.clusters.to_string(),
             id: watcher.client.id.to_string(),
+            child_namespace: child_namespace.clone(),
         });
-        let mut all: Vec<_> = over_udp.chain(over_grpc).collect();
-        all.sort();
-        all
+        over_udp.chain(over_grpc).collect()
     }
 
     /// Statistics of pushes over gRPC and UDP. With `reset`, the average and maximum times are reset.

@@ -201,7 +201,7 @@ impl UdpPushSender {
     }
 
     async fn build_datagram(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
-        let filter = naming::parse_cluster_filter(clusters, false).ok()?;
+        let filter = naming::parse_cluster_filter(clusters, false, "").ok()?;
         let registry = &self.subscribers.registry;
         let list = registry.query(service, &filter, ResponseFormat::Http).ok()?;
         let json = self.subscribers.render(list).await.into_bytes();

@@ -8,7 +8,20 @@ use domain::naming::{Filter, InstanceView, View};
 use engine::error::{Error, Result};
 
 impl ServiceRegistry {
-    /// The instances of a service that match this filter; none if the service is unknown.
+    /// The instances that an application gets for a service. They may be those of a parent namespace.
+    ///
+    /// # Errors
+    /// This node has not loaded all instances yet. The query can safely be retried.
+    pub fn application_view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
+        self.check_list_readable(service, filter)?;
+        let view = self.discovery.with_registry(|registry, _| {
+            let source = registry.list_source(service, filter);
+            registry.view(&source.service, filter)
+        });
+        Ok(view.unwrap_or_default())
+    }
+
+    /// The own instances of a service that match this filter; none if the service is unknown. Nothing is inherited.
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.

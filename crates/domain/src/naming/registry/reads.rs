@@ -81,17 +81,29 @@ impl Registry {
 
     /// The lowest timestamp that the response to a query may have.
     pub fn query_timestamp_min(&self, now_ms: u64) -> Timestamp {
-        Timestamp(
-            self.clocks
-                .list_time(now_ms)
-                .0
-                .saturating_sub(QUERY_TIMESTAMP_AGE_MAX_MS),
-        )
+        let Timestamp(now) = self.clocks.list_time(now_ms);
+        Timestamp(now.saturating_sub(QUERY_TIMESTAMP_AGE_MAX_MS)).max(self.source_changed_at())
+    }
+
+    /// The timestamp of the empty list of a service that this node does not know. It is below that of any registration
+    /// in the same millisecond, so that the client accepts the next list.
+    pub fn unknown_service_timestamp(&self, now_ms: u64) -> Timestamp {
+        let Timestamp(now) = self.clocks.list_time(now_ms);
+        Timestamp(now.saturating_sub(1)).max(self.source_changed_at())
     }
 
     /// Raises the timestamp of a service for a query, if it is too old.
     pub fn refresh_timestamp(&mut self, now_ms: u64, service: &ServiceKey) {
-        let stamp_min = self.query_timestamp_min(now_ms);
+        self.refresh_timestamp_below(now_ms, service, self.query_timestamp_min(now_ms));
+    }
+
+    /// Sets the timestamp of a service to the current time, if it is below `stamp_min`.
+    pub(in crate::naming) fn refresh_timestamp_below(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        stamp_min: Timestamp,
+    ) {
         if let Some(service) = self
             .services
             .get_mut(service)

@@ -2,6 +2,7 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
+use super::super::inheritance::Inheritance;
 use super::super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record};
@@ -101,6 +102,7 @@ impl Registry {
             index: &mut self.index,
             events: &mut self.events,
             clocks: &mut self.clocks,
+            inheritance: &mut self.inheritance,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.update_instance_entry(now_ms, service, endpoint, stamp, edit);
@@ -130,13 +132,19 @@ impl Registry {
     /// Removes the services of a bucket that have been empty since `before_ms` or longer and have no settings.
     pub(in crate::naming) fn remove_empty_services(&mut self, bucket: usize, before_ms: u64) {
         let listed = &mut self.index;
+        let inheritance = &mut self.inheritance;
         self.services.retain_in_bucket(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
             service.is_kind_reserved &= !idle;
             if idle && service.last_kind.take().is_some() {
                 listed.set_listed(&service.key, service.is_listed());
             }
-            !idle || !service.entries.is_empty() || service.overlay != OperatorSettings::default()
+            let is_kept =
+                !idle || !service.entries.is_empty() || service.overlay != OperatorSettings::default();
+            if !is_kept {
+                inheritance.on_service_removed(service);
+            }
+            is_kept
         });
     }
 }
@@ -147,6 +155,7 @@ pub(in crate::naming) struct ViewUpdater<'a> {
     pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clocks: &'a mut RegistryClocks,
+    pub(in crate::naming) inheritance: &'a mut Inheritance,
     /// Services whose new timestamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
@@ -180,6 +189,8 @@ impl ViewUpdater<'_> {
         }
         if was_empty != is_empty {
             self.index.set_listed(&service.key, service.is_listed());
+            self.inheritance
+                .on_existence_change(self.clocks, now_ms, &service.key, stamp);
         }
         if edited.is_changed {
             self.index.on_service_changed(&service.key);

@@ -1,5 +1,6 @@
 //! Detects and handles pauses of this process, such as SIGSTOP or a frozen VM.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
@@ -114,6 +115,8 @@ impl Discovery {
             boot,
         };
         shared.registry = Registry::new(me, RegistryClocks::new(times, now_ms));
+        let links = Arc::clone(self.service_links.load().namespace_links());
+        shared.registry.set_links(now_ms, links);
         shared.row_load_state = NamingLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.clone(), now_ms);
         shared.links.clear();

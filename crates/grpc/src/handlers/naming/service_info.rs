@@ -107,8 +107,8 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
     async fn service_json(&self, call: &Call) -> Result<SharedJson, Failure> {
         guard::authorize_request(call, self).await?;
         let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name)?;
-        let filter = parse_cluster_filter(&self.cluster, self.healthy_only)?;
-        ensure_service_ready(call, &key).await?;
+        let filter = parse_cluster_filter(&self.cluster, self.healthy_only, &call.client.setup.version)?;
+        ensure_service_ready(call, &key, &filter).await?;
         current_instance_list(call, &key, &filter).await
     }
 }
@@ -132,7 +132,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         call.check_admitted()?;
         let admitted = guard::authorize_request(call, self).await;
         let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name);
-        let filter = parse_cluster_filter(&self.clusters, false);
+        let filter = parse_cluster_filter(&self.clusters, false, &call.client.setup.version);
         if let (Err(rejected), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
             return suspend_denied_subscription(call, self, key, filter)
                 .then(|| {
@@ -143,7 +143,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         admitted?;
         let key = key?;
         let filter = filter?;
-        let ready = ensure_service_ready(call, &key).await;
+        let ready = ensure_service_ready(call, &key, &filter).await;
         if self.subscribe {
             let connected = NamingClientState::get_or_create(call)?;
             if ready.is_err() {
