@@ -146,6 +146,10 @@ impl Services {
             });
         }
 
+        self.naming
+            .registry
+            .describe_service_changes(&mut change, id, before, after);
+
         if let Some(link) = after.get(id.as_str()) {
             change.warnings.push(format!(
                 "every user and application that may read {id} can read what it inherits from {}, without any \

@@ -6,10 +6,11 @@ use std::iter;
 use super::ServiceRegistry;
 use super::lists::ServiceFilter;
 use domain::access::{Resource, VisibilityFilter};
-use domain::api::links::{LISTED_NAMES_MAX, SourceChange, SourceChanges};
+use domain::api::links::{LISTED_NAMES_MAX, LinkChange, SourceChange, SourceChanges};
 use domain::api::services::InheritedServiceJson;
 use domain::model::{NamespaceId, Page, PageRequest, ServiceKey};
 use domain::namespace::Links;
+use engine::discovery::Readiness;
 
 /// Services by their key in a child, each with the ancestor that has its instances.
 type Sources = BTreeMap<ServiceKey, NamespaceId>;
@@ -46,13 +47,30 @@ impl ServiceRegistry {
         Page::new(page, found.total, described.collect())
     }
 
-    /// The services that applications in a namespace gain, lose or get from another ancestor when the links change.
-    pub(crate) fn source_changes(
+    /// Adds the services to the description of a change of a namespace's link.
+    pub(crate) fn describe_service_changes(
         &self,
+        change: &mut LinkChange,
         namespace: &NamespaceId,
         before: &Links,
         after: &Links,
-    ) -> SourceChanges {
+    ) {
+        let inherits_services = |links: &Links| links.service_ancestors(namespace.as_str()).next().is_some();
+        if !inherits_services(before) && !inherits_services(after) {
+            return;
+        }
+
+        if self.discovery.readiness() != Readiness::Ready {
+            change
+                .warnings
+                .push("this node has just started, so the listed services may be incomplete".to_owned());
+        }
+        change.services = self.source_changes(namespace, before, after);
+        change.services_in_both = self.services_in_both(namespace, after);
+    }
+
+    /// The services that applications in a namespace gain, lose or get from another ancestor when the links change.
+    fn source_changes(&self, namespace: &NamespaceId, before: &Links, after: &Links) -> SourceChanges {
         let old_sources = self.inherited_sources(namespace, before);
         let new_sources = self.inherited_sources(namespace, after);
 
@@ -72,7 +90,7 @@ impl ServiceRegistry {
 
     /// The services that an ancestor of a namespace has, and also the namespace or one of its descendants. Applications
     /// call the ancestor's instances whenever there is no own one.
-    pub(crate) fn services_in_both(&self, namespace: &NamespaceId, links: &Links) -> Vec<SourceChange> {
+    fn services_in_both(&self, namespace: &NamespaceId, links: &Links) -> Vec<SourceChange> {
         let fallbacks = self.ancestor_sources(namespace, links);
         let mut found = Vec::new();
         for owner in iter::once(namespace.clone()).chain(links.service_descendants(namespace.as_str())) {

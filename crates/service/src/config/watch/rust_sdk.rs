@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::ConfigWatch;
+use crate::base::own_programs::is_own_program;
 use crate::config::Configs;
 use crate::config::listen::ConfigStateSource as _;
 use crate::secret_resolver::ServedMd5;
@@ -63,7 +64,7 @@ impl ListenerInfo<'_> {
 
     /// True for `rnacos config watch` and `rnacos follow`, which read configs through the admin API.
     pub(super) fn reads_stored_content(&self) -> bool {
-        self.agent.starts_with("rnacos-cli:") || self.agent.starts_with("rnacos-follow:")
+        is_own_program(self.agent)
     }
 
     /// True if the client ignores the response to a listen request for a single config.
