@@ -14,6 +14,7 @@ use proto::nacos::config::ConfigQueryRequest;
 use proto::nacos::naming::ServiceQueryRequest;
 use serde::Serialize;
 
+use crate::authentication::wait_for_administrator;
 use crate::fanout::FanoutPlan;
 use crate::fanout::config::run_in_namespaces;
 use crate::statistics::upper_median;
@@ -39,6 +40,8 @@ pub struct InheritancePlan {
     pub address: String,
     /// The server process whose CPU time is measured.
     pub pid: u32,
+    /// Password of the administrator, who creates the namespaces.
+    pub admin_password: String,
     /// Number of listeners.
     pub listeners: usize,
     /// Number of children over which they are distributed.
@@ -99,9 +102,10 @@ pub async fn measure_inheritance(plan: &InheritancePlan) -> anyhow::Result<Vec<I
     let addresses = resolve_addresses(std::slice::from_ref(&plan.address))?;
     wait_for_grpc_ports(&addresses).await?;
     let address = *addresses.first().context("no address")?;
+    let token = wait_for_administrator(address, &plan.admin_password).await?;
     let mut client = Client {
         address,
-        http: Connection::open(address).await?,
+        http: Connection::open(address).await?.with_token(Some(token)),
         sdk: SdkClient::open(grpc_address(address), ignore_pushes()).await?,
     };
     client.create_chain().await?;
@@ -112,6 +116,8 @@ pub async fn measure_inheritance(plan: &InheritancePlan) -> anyhow::Result<Vec<I
         client.create_child(child, SHARED).await?;
     }
 
+    // Validating a token would add the same cost to each read, and hide a difference.
+    client.http = Connection::open(address).await?;
     let mut costs = Vec::new();
     for read in [
         Read::HttpConfig,

@@ -1,14 +1,23 @@
 //! The `inheritance` command.
 
+use std::path::PathBuf;
+
 use clap::Args;
+use harness::child_process::ScratchDir;
 use loadtest::inheritance::{COST_RATIO_MAX, InheritancePlan, measure_inheritance};
 
-use crate::{TargetArguments, print_figures};
+use crate::{print_figures, single_node};
+
+const PASSWORD: &str = "password-of-the-load-test";
 
 #[derive(Debug, Args)]
 pub(crate) struct InheritanceArguments {
-    #[command(flatten)]
-    target: TargetArguments,
+    /// Server binary to start as a single node.
+    #[arg(long, default_value = "target/release/rnacos")]
+    server: PathBuf,
+    /// Print the results as JSON, one line per operation.
+    #[arg(long)]
+    json: bool,
     /// Number of listening clients, each with its own connection.
     #[arg(long, default_value_t = 10_000)]
     listeners: usize,
@@ -27,13 +36,15 @@ pub(crate) struct InheritanceArguments {
 }
 
 pub(crate) async fn run(arguments: InheritanceArguments) -> anyhow::Result<()> {
-    let served = arguments.target.start_or_connect().await?;
-    let (&[pid], [address]) = (&served.pids[..], &served.addresses[..]) else {
-        anyhow::bail!("specify one --address and one --pid");
-    };
+    let scratch = ScratchDir::new(None, "loadtest")?;
+    let mut node = single_node(&arguments.server, &scratch)?;
+    node.set("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
+    node.set("RNACOS_ENABLE_OPEN_API_AUTH", "false");
+    let server = node.start_serving().await?;
     let plan = InheritancePlan {
-        address: address.clone(),
-        pid,
+        address: node.address().to_string(),
+        pid: server.pid(),
+        admin_password: PASSWORD.to_owned(),
         listeners: arguments.listeners,
         children: arguments.children,
         publishes: arguments.publishes,
@@ -43,7 +54,7 @@ pub(crate) async fn run(arguments: InheritanceArguments) -> anyhow::Result<()> {
 
     let costs = measure_inheritance(&plan).await?;
     for cost in &costs {
-        print_figures(arguments.target.json, cost, cost)?;
+        print_figures(arguments.json, cost, cost)?;
     }
     anyhow::ensure!(
         costs.iter().all(|cost| cost.ratio() <= COST_RATIO_MAX),

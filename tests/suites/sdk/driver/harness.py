@@ -124,8 +124,8 @@ class Run(contextlib.ExitStack):
 class Session:
     """A client object within an SDK's process. Subclasses have the calls of the line protocol as methods.
 
-    With `reads_in`, it is two client objects: one writes, and the other reads in that namespace. Each connects when it
-    is first used, so that a case can find the node of a reader.
+    With `reads_in`, it is two client objects: one writes, and the other reads in that namespace. With several servers,
+    each connects when it is first used, so that a case can find the node of a reader.
     """
 
     # Additional fields of `connect`.
@@ -137,8 +137,9 @@ class Session:
         self.options |= (login or run.login) | more
         self.reads_in = reads_in
         self.connected = []
-        if reads_in is None:
-            self.connect(self.name)
+        if reads_in is None or len(servers) == 1:
+            self.client_for("publish")
+            self.client_for("get")
 
     def connect(self, name: str, **options: str) -> str:
         if name not in self.connected:

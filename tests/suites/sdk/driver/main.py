@@ -256,7 +256,12 @@ def run_sdk(suite, sdk, count, cases, options, bug=""):
     scratch = suite.folder / bug / f"{sdk.name}-{count}"
     cells, process = {}, None
     size = 0 if all(case in SELF_CONTAINED for case in cases) else count
-    cluster = Cluster(options.server, scratch / "servers", size, options.login, **({"SEEDED_BUG": bug} if bug else {}))
+    settings = {"SEEDED_BUG": bug} if bug else {}
+    # Only an administrator can set a link.
+    has_admin = options.login or options.inherited
+    cluster = Cluster(options.server, scratch / "servers", size, has_admin, options.login, **settings)
+    if not options.login:
+        cluster.login = {}
     try:
         cluster.start()
         if options.inherited:
