@@ -44,6 +44,13 @@ const EXEMPT_ROUTES: [&str; 18] = [
     "POST /v3/console/cs/config/export2",
 ];
 
+/// The routes that change the parent of a namespace. `inherited_configs/approvals.rs` tests them.
+const LINK_ROUTES: [&str; 3] = [
+    "PUT /v3/console/rnacos/namespaces/parent",
+    "DELETE /v3/console/rnacos/namespaces/parent",
+    "POST /v3/console/rnacos/namespaces/children",
+];
+
 /// A request that changes the approval rule or data that clients read.
 struct WritePath {
     name: &'static str,
@@ -539,7 +546,8 @@ fn every_config_route_has_approval_test() {
     let tried = write_paths("", "")
         .into_iter()
         .map(|way| format!("{} {}", way.method, way.route));
-    let known: BTreeSet<String> = tried.chain(EXEMPT_ROUTES.map(str::to_owned)).collect();
+    let others = EXEMPT_ROUTES.into_iter().chain(LINK_ROUTES);
+    let known: BTreeSet<String> = tried.chain(others.map(str::to_owned)).collect();
     assert_eq!(all.collect::<BTreeSet<_>>(), known);
 }
 

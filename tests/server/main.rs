@@ -30,6 +30,7 @@ mod http_naming;
 mod http_server;
 mod http_tls;
 mod importing;
+mod inherited_configs;
 mod inherited_services;
 mod large_responses;
 mod ldap;

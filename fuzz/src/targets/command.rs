@@ -17,7 +17,7 @@ use domain::follow::{
 };
 use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
-use domain::namespace::NamespaceFields;
+use domain::namespace::{Link, NamespaceFields};
 use domain::secret::{AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, Secret, SecretId, SecretVersion};
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
@@ -185,6 +185,13 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
             description: input.read_string(),
             now_ms: input.read_u64() as i64,
         }),
+        6 if input.read_bool() => Command::NamespaceLink {
+            id: NamespaceId::new("dev"),
+            link: input.read_bool().then(|| Link {
+                parent: NamespaceId::new("common"),
+                services: input.read_bool(),
+            }),
+        },
         6 => Command::NamespaceDelete(NamespaceId::new("dev")),
         7 => Command::TrimHistory {
             before_ms: input.read_u64() as i64,

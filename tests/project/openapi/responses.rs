@@ -199,6 +199,23 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     )
     .await;
     api.call("countNamespaceItems", "").await;
+    api.call(
+        "createChildNamespace",
+        "namespaceId=child&parent=public&username=ann",
+    )
+    .await;
+    api.call(
+        "setNamespaceParent",
+        "namespaceId=child&parent=public&services=true",
+    )
+    .await;
+    api.call("listInheritedConfigs", "namespaceId=child").await;
+    api.call(
+        "getConfigInheritance",
+        &format!("{CONFIG_KEY_QUERY}&namespaceId=child"),
+    )
+    .await;
+    api.call("removeNamespaceParent", "namespaceId=child").await;
 }
 
 async fn check_proposal_routes(api: &mut ValidatingClient) {

@@ -335,6 +335,37 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("allow=%5B%22%22%5D", 400, "config key must be 1 to"),
     ];
     row("PUT", "/v3/console/rnacos/namespaces", settings);
+    let link_cases = || {
+        vec![
+            missing_param_case("namespaceId"),
+            case("namespaceId=t@t&parent=public", 400, "illegal characters"),
+            case("namespaceId=a&parent=t@t", 400, "illegal characters"),
+            unparsable_value_case("namespaceId=a&parent=public&services=perhaps", "boolean"),
+            case(
+                "namespaceId=a&parent=public&propose=true",
+                400,
+                "cannot be proposed",
+            ),
+        ]
+    };
+    row("PUT", "/v3/console/rnacos/namespaces/parent", link_cases());
+    row("POST", "/v3/console/rnacos/namespaces/children", link_cases());
+    let unlink_cases = vec![
+        missing_param_case("namespaceId"),
+        case("namespaceId=nosuch", 404, "not exist"),
+        unparsable_value_case("namespaceId=a&copy=perhaps", "boolean"),
+    ];
+    row("DELETE", "/v3/console/rnacos/namespaces/parent", unlink_cases);
+    row(
+        "GET",
+        "/v3/console/rnacos/configs/inherited",
+        pagination_cases(""),
+    );
+    row(
+        "GET",
+        "/v3/console/rnacos/configs/inheritance",
+        invalid_config_name_cases(""),
+    );
     let syntax = "/v3/console/rnacos/syntax";
     let illegal = || case("namespaceId=t@t&mode=off", 400, "illegal characters");
     row("GET", syntax, vec![illegal()]);

@@ -59,7 +59,7 @@ impl Client {
         Client::connect_with_setup(address, &setup, ip).await
     }
 
-    async fn connect_with_setup(
+    pub async fn connect_with_setup(
         address: std::net::SocketAddr,
         setup: &ConnectionSetupRequest<'_>,
         ip: &str,

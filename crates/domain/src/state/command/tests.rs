@@ -113,7 +113,23 @@ fn all_commands() -> Vec<(&'static str, Command)> {
     .chain(with_secrets)
     .chain(of_level_6)
     .chain(push_commands())
+    .chain(link_commands())
     .collect()
+}
+
+fn link_commands() -> Vec<(&'static str, Command)> {
+    let link = Link {
+        parent: NamespaceId::new("common"),
+        services: true,
+    };
+    let command = |link| Command::NamespaceLink {
+        id: NamespaceId::new("dev"),
+        link,
+    };
+    vec![
+        ("level-9-link", command(Some(link))),
+        ("level-9-unlink", command(None)),
+    ]
 }
 
 fn push_commands() -> Vec<(&'static str, Command)> {
