@@ -72,6 +72,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | tags of a config | {crates/domain/src/model/validate tags}, of {crates/domain/src/model/validate tag} characters each |
 | metadata of an instance or service | {crates/domain/src/model/validate METADATA_MAX} characters, names and values together, or `RNACOS_NAMING_METADATA_MAX` |
 | namespaces | {crates/domain/src/namespace NAMESPACES_MAX} |
+| namespaces in a chain of parents; descendants of a namespace | {crates/domain/src/namespace/links CHAIN_LENGTH_MAX}; {crates/domain/src/namespace/links DESCENDANTS_MAX} |
 | gray versions of a config | {crates/domain/src/config/gray GRAY_VERSIONS_MAX} |
 | secret name | {crates/domain/src/secret NAME_LENGTH_MAX} characters: letters, digits, `_`, `-`, `.` |
 | value of a secret | {crates/domain/src/secret VALUE_BYTES_MAX}; content with the values of its secrets, {crates/engine/src/settings CONTENT_BYTES_MAX} |

@@ -1,5 +1,6 @@
 import { registry } from './serverRemoteRegistry';
 import { aiMessages } from './serverAi';
+import { linkMessages } from './serverLinks';
 import { syncMessages } from './serverLiveSync';
 import { secretMessages } from './serverSecrets';
 
@@ -10,6 +11,7 @@ import { secretMessages } from './serverSecrets';
 export const server: Record<string, string> = {
   ...registry,
   ...aiMessages,
+  ...linkMessages,
   ...syncMessages,
   ...secretMessages,
   "unknown resource kind '{}'": '未知的资源类型 {1}',
