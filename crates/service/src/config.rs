@@ -29,6 +29,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use self::history::ConfigHistoryReader;
+pub use self::inheritance::ConfigInheritanceReports;
 pub use self::listeners::ConfigListenerReports;
 use self::publish_request::to_request_error;
 pub use self::publish_request::{NewGrayVersion, PublishRequest, RawConfigName};
@@ -68,6 +69,8 @@ const CHANGE_MESSAGE_LENGTH_MAX: usize = 1_024;
 pub struct Configs {
     /// The version history of the configs.
     pub history: ConfigHistoryReader,
+    /// What namespaces inherit, and who receives a config.
+    pub inheritance: ConfigInheritanceReports,
     /// Listener queries for operators.
     pub listeners: ConfigListenerReports,
     /// The clients whose long polls are rejected.
@@ -101,6 +104,10 @@ impl Configs {
             comparisons: environments::ComparisonCache::default(),
             history: ConfigHistoryReader {
                 state: Arc::clone(&shared.state),
+            },
+            inheritance: ConfigInheritanceReports {
+                state: Arc::clone(&shared.state),
+                releases: Arc::clone(&releases),
             },
             listeners: ConfigListenerReports {
                 state: Arc::clone(&shared.state),

@@ -204,6 +204,7 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
         "namespaceId=child&parent=public&username=ann",
     )
     .await;
+    api.call("removeNamespaceParent", "namespaceId=child").await;
     api.call(
         "setNamespaceParent",
         "namespaceId=child&parent=public&services=true",
@@ -215,7 +216,6 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
         &format!("{CONFIG_KEY_QUERY}&namespaceId=child"),
     )
     .await;
-    api.call("removeNamespaceParent", "namespaceId=child").await;
 }
 
 async fn check_proposal_routes(api: &mut ValidatingClient) {

@@ -27,10 +27,10 @@ fn list_inherited(call: Call<'_>) -> Result<HandlerOutput> {
     let visible = call
         .permissions()
         .visibility_filter(Kind::Config, Some(&query.namespace))?;
-    call.reply_expensive_read(move |services| Ok(services.configs.inherited_configs(&query, &visible, page)))
+    call.reply_expensive_read(move |services| Ok(services.configs.inheritance.list(&query, &visible, page)))
 }
 
 fn get_inheritance(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
-    call.reply(call.services.configs.inheritance(&key, &call.caller()))
+    call.reply(call.services.configs.inheritance.describe(&key, &call.caller()))
 }

@@ -2,22 +2,27 @@
 //!
 //! The link is the grant: permission for a name in the child is enough to see what it inherits under that name.
 
-use super::Configs;
+use std::sync::Arc;
+
 use crate::base::caller::Caller;
+use crate::release::Releases;
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::api::links::{ConfigInheritance, InheritedConfig, InheritedConfigs};
 use domain::config::{Entry, Query};
 use domain::model::{ConfigKey, PageRequest};
+use domain::state::Reader;
 
-impl Configs {
+/// Reports for operators about the configs that namespaces share through their links.
+#[derive(Debug)]
+pub struct ConfigInheritanceReports {
+    pub(super) state: Arc<Reader>,
+    pub(super) releases: Arc<Releases>,
+}
+
+impl ConfigInheritanceReports {
     /// A page of the configs that the namespace of a query inherits and does not override. This scans all configs of
     /// its ancestors, so call it from a blocking thread.
-    pub fn inherited_configs(
-        &self,
-        query: &Query,
-        visible: &VisibilityFilter,
-        page: PageRequest,
-    ) -> InheritedConfigs {
+    pub fn list(&self, query: &Query, visible: &VisibilityFilter, page: PageRequest) -> InheritedConfigs {
         let mut inherited = self.state.inherited_configs(&self.state.namespace_links(), query);
         inherited.retain(|key, _| visible.is_visible(&Resource::config(key)));
 
@@ -29,7 +34,7 @@ impl Configs {
     }
 
     /// What a namespace inherits under a name, and which descendants receive its own config of that name.
-    pub fn inheritance(&self, key: &ConfigKey, caller: &Caller) -> ConfigInheritance {
+    pub fn describe(&self, key: &ConfigKey, caller: &Caller) -> ConfigInheritance {
         let inherited = self.state.inherited_stable_version(key).map(|entry| {
             let mut config = describe_inherited(&entry);
             let source = Resource::config(&entry.key);
