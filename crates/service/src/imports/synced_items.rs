@@ -12,8 +12,8 @@ use crate::base::blocking::read_storage;
 use crate::follow::{BasesByItem, RegistryBaseStore, guarded_caller};
 use domain::config::{Entry, VersionSelector};
 use domain::follow::{
-    Field, Fingerprint, ItemBase, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncKeyRange,
-    SyncSide, resembling_registries,
+    Field, Fingerprint, ItemBase, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncSide,
+    resembling_registries,
 };
 use engine::clock;
 use engine::error::{Error, Result};
@@ -72,15 +72,8 @@ impl Importer {
             }
         }
         let bases = RegistryBaseStore::new(follow, named);
-        let known = bases
-            .load(
-                items
-                    .iter()
-                    .filter_map(|it| self.tracked_key(it))
-                    .map(SyncKeyRange::One)
-                    .collect(),
-            )
-            .await?;
+        let keys = items.iter().filter_map(|item| self.tracked_key(item));
+        let known = bases.load_items(keys.collect()).await?;
         Ok(Some(Tracking {
             bases,
             known,

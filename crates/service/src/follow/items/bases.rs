@@ -94,12 +94,25 @@ impl RegistryBaseStore {
         .await
     }
 
+    /// Loads the bases of these items, and whether their last sync was finished.
+    pub(crate) async fn load_items(self: &Arc<Self>, keys: Vec<SyncKey>) -> Result<BasesByItem> {
+        let ranges = keys.iter().cloned().map(SyncKeyRange::One).collect();
+        let mut bases = self.load(ranges).await?;
+
+        let finished = self
+            .finished_among(keys.iter().map(SyncKey::namespace_id).collect())
+            .await?;
+        for key in keys {
+            if key.is_written_by_sync() && finished.contains(&key.namespace_id()) {
+                bases.entry(key).or_default().is_finished = true;
+            }
+        }
+        Ok(bases)
+    }
+
     pub(crate) async fn load_one(self: &Arc<Self>, key: &SyncKey) -> Result<KnownBases> {
-        let mut bases = self.load(vec![SyncKeyRange::One(key.clone())]).await?;
-        Ok(KnownBases {
-            is_finished: self.is_finished(key).await?,
-            ..bases.remove(key).unwrap_or_default()
-        })
+        let mut bases = self.load_items(vec![key.clone()]).await?;
+        Ok(bases.remove(key).unwrap_or_default())
     }
 
     /// Stores the bases that still have the expected revision. Returns their new revision if all do.
@@ -118,8 +131,7 @@ impl RegistryBaseStore {
 
     /// Marks the bases of these items as distrusted, so that any difference is undecided.
     pub(in crate::follow) async fn distrust_items(self: &Arc<Self>, keys: Vec<SyncKey>) -> Result<()> {
-        let ranges = keys.iter().cloned().map(SyncKeyRange::One).collect();
-        let bases = self.load(ranges).await?;
+        let bases = self.load_items(keys.clone()).await?;
         self.store_distrusted(bases, keys).await
     }
 

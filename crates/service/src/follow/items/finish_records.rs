@@ -8,13 +8,15 @@
 //! its namespace, so no start needs to delete it.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::bases::RegistryBaseStore;
 use crate::base::blocking::read_storage;
 use crate::follow::{SyncKey, SyncTask};
-use domain::follow::{ANY_REVISION, ItemBase, KnownBases, SyncKeyRange};
+use domain::follow::{ANY_REVISION, ItemBase, KnownBases, RegistryId, SyncKeyRange};
 use domain::injected_bugs::{self, ServerBug};
+use domain::kinds::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 use migration::item::MARKER_CONFIG;
@@ -28,8 +30,7 @@ impl RegistryBaseStore {
         if injected_bugs::is_enabled(ServerBug::FinishForgotten) {
             return Ok(());
         }
-        let bases = self.load(vec![SyncKeyRange::All]).await?;
-        let mut namespaces = BTreeSet::from_iter(bases.keys().map(SyncKey::namespace_id));
+        let mut namespaces = self.namespaces_with_bases().await?;
         namespaces.extend(task.namespaces.iter().cloned());
         namespaces.insert(NamespaceId::default());
         namespaces.retain(|id| task.includes_namespace(id));
@@ -45,19 +46,25 @@ impl RegistryBaseStore {
 
     /// The namespaces whose last sync with this registry was finished.
     pub(in crate::follow) async fn finished_namespaces(self: &Arc<Self>) -> Result<BTreeSet<NamespaceId>> {
-        let mut namespaces = self.read_finish_records(SyncKeyRange::All).await?;
+        let mut namespaces = self.read_finish_records(vec![SyncKeyRange::All]).await?;
+        if namespaces.is_empty() && self.has_unrecorded_finish().await? {
+            namespaces = self.namespaces_with_bases().await?;
+        }
         namespaces.retain(|id| !self.is_syncing(id));
         Ok(namespaces)
     }
 
-    /// Whether the last sync of an item with this registry was finished.
-    pub(super) async fn is_finished(self: &Arc<Self>, key: &SyncKey) -> Result<bool> {
-        let namespace = key.namespace_id();
-        if !key.is_written_by_sync() || self.is_syncing(&namespace) {
-            return Ok(false);
+    /// Those of `namespaces` that have a record in effect. This reads only their records.
+    pub(super) async fn finished_among(
+        self: &Arc<Self>,
+        mut namespaces: BTreeSet<NamespaceId>,
+    ) -> Result<BTreeSet<NamespaceId>> {
+        namespaces.retain(|id| !self.is_syncing(id));
+        if namespaces.is_empty() {
+            return Ok(namespaces);
         }
-        let range = SyncKeyRange::One(record_key(&namespace));
-        Ok(!self.read_finish_records(range).await?.is_empty())
+        let ranges = namespaces.iter().map(|id| SyncKeyRange::One(record_key(id)));
+        self.read_finish_records(ranges.collect()).await
     }
 
     fn is_syncing(&self, namespace: &NamespaceId) -> bool {
@@ -68,7 +75,40 @@ impl RegistryBaseStore {
         })
     }
 
-    async fn read_finish_records(self: &Arc<Self>, range: SyncKeyRange) -> Result<BTreeSet<NamespaceId>> {
+    /// Whether the audit log has a sync with this registry that no longer runs. Versions before 0.9 recorded no finish.
+    async fn has_unrecorded_finish(&self) -> Result<bool> {
+        let registry = self.registry().clone();
+        let task = self.follow.state.sync_task();
+        let is_running =
+            task.is_some_and(|task| task.is_active_migration() && registry.has_address(task.base_id()));
+        if is_running || injected_bugs::is_enabled(ServerBug::FinishForgotten) {
+            return Ok(false);
+        }
+        read_storage(&self.follow.state, move |state| {
+            let mut is_found = false;
+            state.for_each_audit_row(None, |_, row| {
+                let mut ids = row.target.split(',').map(RegistryId::from_address);
+                is_found = row.action == Action::FollowBegin.name() && ids.any(|id| registry.has_address(id));
+                if is_found {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+            Ok(is_found)
+        })
+        .await
+    }
+
+    async fn namespaces_with_bases(self: &Arc<Self>) -> Result<BTreeSet<NamespaceId>> {
+        let bases = self.load(vec![SyncKeyRange::All]).await?;
+        Ok(bases.keys().map(SyncKey::namespace_id).collect())
+    }
+
+    async fn read_finish_records(
+        self: &Arc<Self>,
+        ranges: Vec<SyncKeyRange>,
+    ) -> Result<BTreeSet<NamespaceId>> {
         let bases = Arc::clone(self);
         read_storage(&self.follow.state, move |_| {
             let mut namespaces = BTreeSet::new();
@@ -77,7 +117,7 @@ impl RegistryBaseStore {
                     namespaces.insert(key.namespace_id());
                 }
             };
-            bases.for_each_row(&[range], collect)?;
+            bases.for_each_row(&ranges, collect)?;
             Ok(namespaces)
         })
         .await
