@@ -26,9 +26,6 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
         "config push pulled --yes --json",
         "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .done:bool .message:string .namespace:string",
     ),
-    // A sync that would create configs in the other registry needs `--yes`.
-    ("follow nacos $OTHER", "1 text"),
-    ("follow nacos $OTHER --json", "1 json .done:bool .message:string"),
     // The name of a namespace is accepted.
     ("config put a.yaml one -n Production --dry-run", "0 text"),
     (

@@ -120,7 +120,8 @@ def following(programs: Programs, folder: Path, count: int) -> int:
         there.shell("for id in prod shared; do rnacos namespace add $id; done", folder)
         there.shell("echo 'size: 1' | rnacos config put there.yaml - -n prod", folder)
         here = nodes(stack, programs.server, folder, count)
-        begin = LOGIN + blocks("migrate-from-nacos")[-1]
+        (follow,) = [block for block in blocks("migrate-from-nacos") if "rnacos follow nacos" in block]
+        begin = LOGIN + follow
         (copy,) = blocks("read-only-replica")
         arrived = "until rnacos config get there.yaml -n prod; do sleep 0.5; done\n"
         here.shell(f"{begin}\n{arrived}rnacos follow status", folder)

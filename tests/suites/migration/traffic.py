@@ -26,7 +26,16 @@ def follow(shop: Shop, suite: Suite) -> None:
     suite.expect(said.code == 0, f"follow: {said}")
     wait("the first copy", lambda: not differences(shop, RNACOS), within=120)
     print(f"follow: consumers here get all providers after {time.monotonic() - began:.1f} s")
+    import_again(shop, suite)
     consume(shop, RNACOS)
+
+
+def import_again(shop: Shop, suite: Suite) -> None:
+    """The guide repeats the import before the first application switches, and before the finish."""
+    # An overwritten administrator would end the logins of this test.
+    options = ("--policy", "overwrite", "--without-users")
+    said = shop.here.rnacos("import", "nacos", shop.nacos.url, *options, remote=shop.nacos)
+    suite.expect(said.code == 0, f"the import during the sync: {said}")
 
 
 def move(shop: Shop, seconds: int, restart: str | None, suite: Suite) -> None:
@@ -120,6 +129,7 @@ def finish(shop: Shop, suite: Suite) -> None:
         if provider.side == NACOS:
             shop.move(name, RNACOS)
     shop.close_hosts(NACOS)
+    import_again(shop, suite)
     last = time.monotonic()
     # Nacos remembers the subscribers of clients without gRPC for a while.
     while (said := shop.here.rnacos("follow", "finish")).code != 0 and time.monotonic() < last + 120:
