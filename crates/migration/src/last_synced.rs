@@ -24,13 +24,8 @@ pub async fn remote_md5s(
 ) -> client::Result<BTreeMap<ConfigKey, Option<Md5>>> {
     let mut md5s = BTreeMap::new();
     for id in BTreeSet::from_iter(base.iter().map(|entry| entry.key.namespace_id())) {
-        let is_plain = id
-            .as_str()
-            .chars()
-            .all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
         let listed = match client.configs(id.as_public_str(), "", "").await {
-            // Nacos rejects every request for other namespace IDs.
-            Err(ClientError::Refused(_)) if !is_plain || id.as_str().len() > 64 => continue,
+            Err(ClientError::Refused(_)) if may_reject_namespace(&id) => continue,
             Err(ClientError::NotAllowed(_)) => continue,
             listed => listed?,
         };
@@ -42,6 +37,12 @@ pub async fn remote_md5s(
         }));
     }
     Ok(md5s)
+}
+
+/// Whether Nacos may reject every request for a namespace because of its ID. Any other rejection is a failure.
+pub fn may_reject_namespace(id: &NamespaceId) -> bool {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_".contains(character);
+    !id.as_str().chars().all(is_allowed) || id.as_str().len() > 64
 }
 
 /// Collects the MD5s of the configs in a source that has no cheaper way to list them.

@@ -11,6 +11,7 @@ use crate::follow::pool::RemoteClientPool;
 use client::{Client, ClientError};
 use domain::follow::{ItemBase, LastSyncedMd5Pair, Sides, SyncKey, SyncKeyRange, SyncRecord};
 use domain::model::NamespaceId;
+use migration::last_synced::may_reject_namespace;
 
 impl SyncWorker {
     /// Syncs the namespaces and returns the sorted IDs of those whose contents are synced. A deleted or empty namespace
@@ -84,8 +85,10 @@ impl SyncWorker {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // For some namespace IDs, Nacos rejects every request.
-                Err(ClientError::Refused(reason)) => failures.push(format!("namespace {id}: {reason}")),
+                // A temporary failure must not hide a namespace from the check of the first round.
+                Err(ClientError::Refused(reason)) if may_reject_namespace(&id) => {
+                    failures.push(format!("namespace {id}: {reason}"));
+                }
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.lock_sync_state().namespaces.extend([id]),
             }
