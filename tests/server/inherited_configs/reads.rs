@@ -245,7 +245,6 @@ async fn node_that_has_missed_an_override_does_not_serve_parents_config() {
     let mut client = behind.client().await;
     assert_eq!(query(&mut client, "public", "a").await["content"], "public");
     let response = query(&mut client, "ann", "a").await;
-    assert_eq!(response["success"], false, "{response}");
-    assert_ne!(response["errorCode"], 300, "{response}");
+    assert_eq!(response["message"], "Server is starting,please try later.");
     behind.stop().await;
 }

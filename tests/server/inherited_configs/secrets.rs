@@ -183,16 +183,14 @@ async fn copied_reference_needs_secret_in_child() {
         .token(&family.admin)
         .file(&build_zip(&[("g/a", STORED.as_bytes())]))
         .await;
-    assert_eq!(
-        family.read("ann", "a").await.as_deref(),
-        Ok(RESOLVED),
-        "{imported:?}"
-    );
+    assert_eq!(imported.data()["succCount"], 0);
+    assert!(imported.body.contains(message), "{imported:?}");
 
     family.set_secret("ann", "value-of-ann").await;
     family.send("DELETE", PARENT_ROUTE, copy).await.assert_ok();
+    let token = family.create_user("owner", &CHILD_PERMISSIONS).await;
     assert_eq!(
-        family.read("ann", "a").await.as_deref(),
+        family.read_as(&token, "ann", "a").await.as_deref(),
         Ok("password=value-of-ann")
     );
     family.server.close().await;
