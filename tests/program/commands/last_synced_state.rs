@@ -212,13 +212,12 @@ fn export_and_import_keep_target_only_changes() {
     assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
     put_config(target, "a", "newer");
     target.run_ok("config rm f");
-    target.run_ok(&format!(
-        "import nacos {remote} --policy overwrite --without-users"
-    ));
+    // The source has deleted `d` and the instance of `cache`, which no import removes.
+    let import = format!("import nacos {remote} --policy overwrite --without-users");
+    let report = target.run(&import).assert_exit(1, "");
+    assert!(report.contains("outdated in 2 items"), "{report}");
     assert_eq!(registry_state(target), "newer there - old here - [0, 1]");
-    target.run_ok(&format!(
-        "import nacos {remote} --policy overwrite --without-users --ignore-base"
-    ));
+    target.run(&format!("{import} --ignore-base")).assert_exit(1, "");
     assert_eq!(registry_state(target), "here there - old here old [0, 1]");
 }
 

@@ -174,6 +174,28 @@ fn export_fails_while_the_target_keeps_what_was_deleted_or_revoked() {
 }
 
 #[test]
+fn export_after_a_finish_fails_if_a_deleted_config_has_returned() {
+    let migration = Migration::start();
+    let Migration { new, old } = &migration;
+    migration.run(0, "follow nacos", "");
+    new.run_ok("config rm a -n prod");
+    wait_until_blocking("the deletion is synced", || {
+        old.run("config get a -n prod").code == 1
+    });
+    wait_until_blocking("the sync finishes", || new.run("follow finish").code == 0);
+    wait_until_blocking("the sync has ended", || new.run("follow status").code == 1);
+
+    old.run_ok("config put new one -n prod");
+    migration.run(0, "export nacos", "--policy overwrite --prune");
+    old.run_ok("config put a one -n prod");
+    let report = migration.run(1, "export nacos", "--policy overwrite --prune");
+    assert!(
+        report.contains("? config prod/DEFAULT_GROUP/a: deleted in the source"),
+        "{report}"
+    );
+}
+
+#[test]
 fn offline_ephemeral_instances_are_a_warning_in_both_directions() {
     let migration = Migration::start();
     for (server, command) in [(&migration.old, "import nacos"), (&migration.new, "export nacos")] {

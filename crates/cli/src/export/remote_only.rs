@@ -24,6 +24,7 @@ use crate::import::TARGET_ONLY_CHECK;
 use crate::import::report::add_failed_check;
 
 const ONLY_IN_TARGET: &str = "exists only in the target";
+const RETURNED_IN_TARGET: &str = "deleted in the source, but the target has it again since the sync finished; delete it there, or publish it again in the source";
 const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the target; if its application has not moved there, use --prune --yes to delete it";
 
 /// The configs, instances and other items that were read from the exporting cluster.
@@ -248,11 +249,7 @@ impl RemoteOnlyScan<'_> {
             SyncKey::Config(_) => !pass.base.has_any_base || pass.ignores_base,
             _ => is_gray && !pass.base.knows_gray_versions && comparison.stored.revision == 0,
         };
-        if uses_history
-            && newest_change(source, item_name(key).key(), is_gray)
-                .await?
-                .is_some_and(|change| change.operation == "D")
-        {
+        if uses_history && was_deleted(source, key).await? {
             comparison = pass.decide(key, comparison.items, true);
         }
         let this_cluster = RemoteRegistry::new(Product::Own, &ServerInfo::default());
@@ -283,6 +280,19 @@ impl RemoteOnlyScan<'_> {
             return Ok(PruneOutcome::NothingToReport);
         }
         let difference = Difference::of_missing_item(&comparison.decision, SyncSide::Remote);
+        // A sync forgets the base of a deleted config, but a restore of the target brings the config back.
+        let is_finished = pass
+            .base
+            .finished_namespaces
+            .iter()
+            .any(|id| id == key.namespace_id().as_str());
+        if difference == Difference::Unrelated
+            && is_finished
+            && matches!(key, SyncKey::Config(_))
+            && was_deleted(source, key).await?
+        {
+            return Ok(PruneOutcome::Kept(RETURNED_IN_TARGET, Difference::Outdated));
+        }
         let reason = match difference {
             Difference::Outdated => "deleted in the source; use --prune to delete it in the target",
             Difference::ChangedInTarget => {
@@ -326,6 +336,13 @@ enum PruneOutcome {
     NothingToReport,
     Kept(&'static str, Difference),
     Result(ItemImportResult),
+}
+
+/// Whether the newest change of a config or gray version in the local history is a deletion.
+async fn was_deleted(source: &mut Client, key: &SyncKey) -> client::Result<bool> {
+    let is_gray = matches!(key, SyncKey::Gray(..));
+    let newest = newest_change(source, item_name(key).key(), is_gray).await?;
+    Ok(newest.is_some_and(|change| change.operation == "D"))
 }
 
 /// Returns the newest change of a config, or of its gray versions, in the local history.

@@ -32,6 +32,8 @@ pub(super) struct ExportBase {
     pub(super) has_any_base: bool,
     /// Whether several configs were synced earlier and the target now has none of them. It may have lost its data.
     pub(super) is_remote_emptied: bool,
+    /// The namespaces whose sync with the target has finished.
+    pub(super) finished_namespaces: Vec<String>,
     /// The error after which the export stopped recording bases.
     pub(super) failure: OnceLock<ClientError>,
     /// The new bases of items that needed no write. They are stored in batches at the end of the export.
@@ -84,6 +86,7 @@ impl ExportBase {
                 )
             }));
         }
+        base.finished_namespaces = selected.finished_namespaces;
         let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
             SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
             _ => None,
