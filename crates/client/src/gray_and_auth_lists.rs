@@ -87,7 +87,11 @@ impl Client {
         }
         let found = match self.get_v1_beta(key).await {
             Err(ClientError::Refused(_)) if self.cannot_read_beta_versions(key).await? => {
-                return Ok(Vec::new());
+                let text = "a Nacos 2.5 cluster on Derby cannot list them; if it has any, publish them again in the target";
+                return Err(ClientError::Refused(crate::Message::new(
+                    text,
+                    crate::Reason::Unsupported,
+                )));
             }
             found => found?,
         };
@@ -97,8 +101,7 @@ impl Client {
         }
     }
 
-    /// Whether the server is a Nacos 2.5 cluster on Derby. It fails every read of a gray version, so its clients never
-    /// get one.
+    /// Whether the server is a Nacos 2.5 cluster on Derby. It serves beta versions to clients, but fails every query of one.
     async fn cannot_read_beta_versions(&mut self, key: ResourceKey<'_>) -> Result<bool> {
         let state = self.fetch_server_state().await?;
         let field = |name| first_field_as_string(&state, &[name]);

@@ -10,7 +10,7 @@ use crate::item::{ADMIN_ROLE_NAME, Item};
 /// Maximum work of a batch. The unit is the work of one write.
 const WORK_MAX: usize = 500;
 /// The work of checking whether a password with the bcrypt cost of Nacos is publicly known.
-const PASSWORD_CHECK_WORK: usize = 20;
+const PASSWORD_CHECK_WORK: usize = 50;
 /// The bcrypt cost that Nacos uses. Each additional step doubles the work.
 const NACOS_BCRYPT_COST: u32 = 10;
 /// Maximum number of items that the server accepts in a request.
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn batches_are_limited_by_the_cost_of_hashes() {
-        assert_eq!(sizes(accounts(50, 10, 1), false), [46, 46, 9]);
+        assert_eq!(sizes(accounts(20, 10, 1), false), [18, 18, 5]);
         assert_eq!(sizes(accounts(3, 14, 1), false), [2, 2, 3]);
     }
 

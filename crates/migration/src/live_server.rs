@@ -47,6 +47,7 @@ pub async fn read_live_server(
         is_rnacos: about.is_rnacos(),
         reported: ReportedAttributes::of_server(&about),
         decrypts: wanted.imports_plaintext(),
+        lists_gray_versions: kind == SourceProduct::Nacos,
         out,
     };
     if wanted.needs_only_accounts() {
@@ -80,6 +81,7 @@ pub async fn read_data_missing_from_backup(client: &mut Client, out: &Sender<Sou
         is_rnacos: true,
         reported: ReportedAttributes::All,
         decrypts: false,
+        lists_gray_versions: true,
         out,
     };
     let created = reader.client.namespaces().await?;
@@ -103,6 +105,8 @@ struct ServerReader<'a> {
     reported: ReportedAttributes,
     /// Whether configs that the server decrypts are emitted as plaintext.
     decrypts: bool,
+    /// False once it is known that the server cannot list gray versions.
+    lists_gray_versions: bool,
     out: &'a Sender<SourceEvent>,
 }
 
@@ -132,6 +136,11 @@ impl ServerReader<'_> {
         uncreated.ids.retain(|id| wanted.includes_namespace(id));
         for id in &uncreated.ids {
             self.emit_notice(Topic::Uncreated, id).await?;
+        }
+        if wanted.includes_namespace("") {
+            for service in &uncreated.services_without_namespace {
+                self.emit_notice(Topic::EmptyNamespace, service).await?;
+            }
         }
         if let Some(reason) = uncreated
             .incomplete_reason

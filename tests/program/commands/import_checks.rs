@@ -4,7 +4,6 @@ use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 
 use super::auth_server::{PASSWORD, TestServer};
-use domain::access::PasswordHash;
 use domain::model::Md5;
 
 const INSERT_CONFIG: &str = "INSERT INTO config_info (data_id, group_id, tenant_id, content, md5) VALUES";
@@ -92,13 +91,13 @@ fn outdated_md5_column_is_a_warning() {
 #[test]
 fn accounts_in_several_batches_are_counted_in_a_dry_run_and_an_import() {
     let server = TestServer::start();
-    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    // A hash with the lowest cost, of no known password.
+    let hash = "$2a$04$0123456789abcdefghijkeabcdefghijklmnopqrstuvwxyzABCDe";
     let mut dump = format!("{INSERT_CONFIG} ('a', 'g', '', 'x', NULL);\n");
     for number in 0..60 {
         dump.push_str(&format!(
-            "INSERT INTO users (username, password) VALUES ('app{number}', '{}');\n\
+            "INSERT INTO users (username, password) VALUES ('app{number}', '{hash}');\n\
              INSERT INTO roles (username, role) VALUES ('app{number}', 'team{}');\n",
-            hash.expose(),
             number % 2
         ));
     }

@@ -64,6 +64,28 @@ async fn services_under_the_empty_namespace_prevent_the_sync_of_public() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn import_warns_about_services_under_the_empty_namespace() {
+    let nacos = MockNacos::start();
+    nacos.state().services_without_namespace = vec!["DEFAULT_GROUP@@payment".to_owned()];
+    let server = TestServer::start_open().await;
+    let job = "/nacos/v3/console/rnacos/import/job";
+    let preview = format!("from=nacos&url={}&users=false&dryRun=true", nacos.url);
+    server.post(job, &preview).await.assert_ok();
+
+    let done = wait_until("the import ends", async || {
+        Some(server.get(job).await.data()).filter(|job| job["state"] != "running")
+    })
+    .await;
+    let mut notices = done["report"]["notices"].as_array().expect("a list").iter();
+    let notice = notices.find(|notice| notice["topic"] == "emptyNamespace");
+    assert_eq!(
+        notice.expect("a notice")["names"],
+        json!(["DEFAULT_GROUP@@payment"])
+    );
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restore_from_a_dump_with_the_marker_halts_the_sync() {
     let nacos = MockNacos::start();
     nacos.publish("g", "db", "old");

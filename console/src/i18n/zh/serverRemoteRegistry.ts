@@ -110,6 +110,9 @@ export const registry: Record<string, string> = {
     '仅存在于远端注册中心；`rnacos import nacos` 可以复制它',
   'may have another password in the remote registry; `rnacos import nacos --policy overwrite` copies it':
     '在远端注册中心的密码可能不同；`rnacos import nacos --policy overwrite` 可以复制该密码',
+  'beta versions': 'Beta 版本',
+  'a Nacos 2.5 cluster on Derby cannot list them; if it has any, publish them again in the target':
+    '使用 Derby 的 Nacos 2.5 集群无法列出它们；如果有，请在目标端重新发布',
   'not compared: {}': '未比较：{1}',
   'Nacos returns this gray version only in decrypted form': 'Nacos 只提供解密后的内容',
   'Nacos returns this config only in decrypted form ({})': 'Nacos 只提供解密后的内容（{1}）',

@@ -2,7 +2,7 @@
 
 use client::{ClientError, is_cipher_data_id};
 
-use super::{ServerReader, SourceProduct};
+use super::ServerReader;
 use crate::item::{self, Config, GrayVersionItem, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped_data;
@@ -101,10 +101,16 @@ impl ServerReader<'_> {
         &mut self,
         name: &ItemName,
     ) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
-        if self.kind == SourceProduct::RNacos {
+        if !self.lists_gray_versions {
             return Ok(None);
         }
         match self.client.list_gray_versions(name.key()).await {
+            Err(error) if error.is_unsupported() => {
+                self.lists_gray_versions = false;
+                self.emit(SkippedItem::skip_event("beta versions", error.to_string()))
+                    .await?;
+                Ok(None)
+            }
             Err(ClientError::Refused(reason)) => {
                 self.emit(SkippedItem::failure_event(
                     format!("variant beta of {name}"),

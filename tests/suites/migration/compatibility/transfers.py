@@ -3,7 +3,7 @@
 from typing import Any
 
 from mock.naming import Cluster
-from mock.versions import NACOS_2_2, NACOS_2_4, NACOS_3_0, R_NACOS, Version
+from mock.versions import NACOS_2_2, NACOS_2_4, NACOS_2_5_DERBY_CLUSTER, NACOS_3_0, R_NACOS, Version
 from testkit import check, equal
 
 from .fixture import Case, Fixture, Remote, must_contain, service_parameters, stored_fields
@@ -246,6 +246,14 @@ def export_reports_unsupported_items_and_is_repeatable(fixture: Fixture) -> None
     equal((counts["created"], counts["changed"]), (0, 0), "created and changed by a second export")
 
 
+def unlisted_beta_versions_are_reported_once(fixture: Fixture) -> None:
+    for data_id in "a", "b":
+        fixture.remote.put(f"public/g/{data_id}", "1")
+    output = fixture.on_node("import", "nacos", fixture.remote.url).out
+    equal(output.count("- beta versions: a Nacos 2.5 cluster on Derby"), 1, "the number of remarks")
+    must_contain(output, "All 2 configs have the same MD5")
+
+
 CASES: dict[Case, list[Version]] = {
     migration_and_back: [NACOS_3_0, NACOS_2_4, R_NACOS],
     data_round_trips_to_second_nacos: [NACOS_3_0, NACOS_2_4, NACOS_2_2],
@@ -254,4 +262,5 @@ CASES: dict[Case, list[Version]] = {
     exported_instance_replaces_operator_override: [NACOS_2_4],
     one_sided_deletion_is_reported_and_not_resurrected: [NACOS_3_0, NACOS_2_4],
     export_reports_unsupported_items_and_is_repeatable: [NACOS_2_2],
+    unlisted_beta_versions_are_reported_once: [NACOS_2_5_DERBY_CLUSTER],
 }

@@ -68,6 +68,8 @@ def read(request: Request) -> Any:
         found = configs.search(key, request.get("search") == "blur")
         return request.page(found, lambda config: row(config) | {"md5": None})
     if request.flag("beta", False):
+        if request.nacos.version.is_derby_cluster:
+            return {"code": 500, "message": "query beta data error", "data": None}
         beta = configs.betas.get(key)
         shown = beta and row(beta) | {"type": None, "betaIps": beta.beta_ips}
         return {"code": 200, "message": "query beta ok", "data": shown}

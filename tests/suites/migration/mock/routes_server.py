@@ -9,7 +9,9 @@ from .routing import Request, route
 @route("open", "GET /v1/console/server/state", "GET /v3/admin/core/state")
 def state(request: Request) -> Any:
     has_logins = str(request.nacos.access.is_enabled).lower()
-    return {"version": request.nacos.version.number, "auth_enabled": has_logins, "startup_mode": "standalone"}
+    version = request.nacos.version
+    mode = "cluster" if version.is_derby_cluster else "standalone"
+    return {"version": version.number, "auth_enabled": has_logins, "startup_mode": mode}
 
 
 @route("open", "GET /v1/console/health/readiness", "GET /v3/admin/core/state/readiness")

@@ -15,6 +15,8 @@ class Version:
     has_cas_and_data_keys: bool = True
     # Whether a publish to the tenant `public` is stored apart from the default namespace.
     has_public_tenant: bool = False
+    # Such a cluster serves beta versions, but fails every query of one.
+    is_derby_cluster: bool = False
 
     def __str__(self) -> str:
         return self.number or "r-nacos"
@@ -29,6 +31,7 @@ NACOS_2_2 = Version("2.2.3", has_cas_and_data_keys=False)
 NACOS_2_3 = Version("2.3.2", has_public_tenant=True)
 NACOS_2_4 = Version("2.4.3")
 NACOS_2_5 = Version("2.5.1")
+NACOS_2_5_DERBY_CLUSTER = Version("2.5.1", is_derby_cluster=True)
 NACOS_3_0 = Version("3.0.3")
 # It stores only the content, type and description of a config, and returns only the content.
 R_NACOS = Version("", has_cas_and_data_keys=False)
