@@ -8,8 +8,11 @@ pub const WEIGHT_MAX: usize = 500_000;
 /// Weight of an object or an array. Any other value weighs 1.
 pub const CONTAINER_WEIGHT: usize = 4;
 
-/// A text up to this size, in bytes, cannot exceed [`WEIGHT_MAX`].
+/// A text up to this size, in bytes, cannot have more values than [`WEIGHT_MAX`] allows.
 pub const LIGHT_BYTES_MAX: usize = WEIGHT_MAX / CONTAINER_WEIGHT;
+
+/// If an object starts with this key, `serde_json::Value` parses the string that follows as JSON. That would hide values.
+const RAW_VALUE_KEY: &str = "$serde_json::private::RawValue";
 
 /// A request exceeds [`WEIGHT_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,7 +21,7 @@ pub const LIGHT_BYTES_MAX: usize = WEIGHT_MAX / CONTAINER_WEIGHT;
 )]
 pub struct TooManyValues;
 
-/// The weight of a JSON object or array; 0 for any other text. It allocates nothing, and stops counting above
+/// The weight of a JSON object or array; 0 for any other text. It stops counting above
 /// [`WEIGHT_MAX`]. For invalid JSON, it includes all that a parser reads before the error.
 #[must_use]
 pub fn weigh(text: &[u8]) -> usize {
@@ -33,6 +36,7 @@ pub fn weigh(text: &[u8]) -> usize {
     {
         rest = tail;
         match byte {
+            b'{' if starts_with_raw_value_key(rest) => return WEIGHT_MAX + 1,
             b'{' | b'[' => weight += CONTAINER_WEIGHT,
             b',' => weight += 1,
             b'"' => rest = skip_string(rest),
@@ -51,6 +55,16 @@ pub fn check(weight: usize) -> Result<(), TooManyValues> {
         return Err(TooManyValues);
     }
     Ok(())
+}
+
+fn starts_with_raw_value_key(fields: &[u8]) -> bool {
+    let fields = fields.trim_ascii_start();
+    // Any character of the key may be escaped.
+    if !matches!(fields, [b'"', b'$' | b'\\', ..]) {
+        return false;
+    }
+    let key_length = fields.len() - skip_string(&fields[1..]).len();
+    serde_json::from_slice::<String>(&fields[..key_length]).is_ok_and(|key| key == RAW_VALUE_KEY)
 }
 
 /// Returns what follows a string. `rest` starts after its opening quote.
@@ -81,6 +95,15 @@ mod tests {
         ] {
             assert_eq!(weigh(text.as_bytes()), weight, "{text}");
         }
+    }
+
+    #[test]
+    fn values_cannot_hide_in_a_string() {
+        for dollar in ["$", r"\u0024"] {
+            let text = format!(r#"[{{ "{dollar}serde_json::private::RawValue":"[1,2]"}}]"#);
+            assert_eq!(check(weigh(text.as_bytes())), Err(TooManyValues));
+        }
+        assert_eq!(weigh(br#"{"$ref":"[1,2]"}"#), CONTAINER_WEIGHT);
     }
 
     #[test]

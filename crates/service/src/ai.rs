@@ -43,6 +43,10 @@ use domain::ai::JsonObject;
 use domain::model::ConfigKey;
 use engine::error::{Error, Result};
 
+/// Maximum [weight](proto::json_weight) of a specification or a card. It is lower than that of a request, because a
+/// release keeps several copies of the parsed object.
+const OBJECT_WEIGHT_MAX: usize = 100_000;
+
 /// The AI registry: agents, MCP servers, prompts and skills.
 #[derive(Debug)]
 pub struct AiRegistry {
@@ -95,8 +99,13 @@ impl AiRegistry {
 /// Reads a JSON object from a request.
 ///
 /// # Errors
-/// The text is not a JSON object.
+/// The text is not a JSON object, or has too many values.
 pub fn parse_json_object(name: &'static str, json: &str) -> Result<JsonObject> {
+    if proto::json_weight::weigh(json.as_bytes()) > OBJECT_WEIGHT_MAX {
+        return Err(Error::TooLarge(format!(
+            "{name} has more than {OBJECT_WEIGHT_MAX} values"
+        )));
+    }
     serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
 }

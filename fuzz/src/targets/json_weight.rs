@@ -9,15 +9,16 @@ use serde_json::{Value, json};
 /// Compares the weight of a text with that of its parsed value.
 pub fn check(data: &[u8]) {
     let weight = weigh(data);
+    if weight > WEIGHT_MAX {
+        return;
+    }
     assert!(weight <= data.len() * CONTAINER_WEIGHT);
 
-    let text = String::from_utf8_lossy(data);
-    let with_strings = json!([&text, {&*text: &text}]).to_string();
+    let text = format!("a{}", String::from_utf8_lossy(data));
+    let with_strings = json!([&text, {text.as_str(): &text}]).to_string();
     assert_eq!(weigh(with_strings.as_bytes()), 2 * CONTAINER_WEIGHT + 1);
 
-    if let Ok(value) = serde_json::from_slice::<Value>(data)
-        && weight <= WEIGHT_MAX
-    {
+    if let Ok(value) = serde_json::from_slice::<Value>(data) {
         // A duplicate field is parsed and then dropped, so only the canonical text has exactly this weight.
         assert_eq!(weigh(value.to_string().as_bytes()), parsed_weight(&value));
         assert!(weight >= parsed_weight(&value));

@@ -33,7 +33,7 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a 10% reserve](../operations/overload.md#connections) | 503, closed |
 | [expensive reads](../operations/overload.md#expensive-reads) | {crates/service/src/clients/expensive_reads MEMORY_BUDGET_BYTES} together | wait, then 503 |
 | parameters | {crates/http/src/form PARAMETERS_MAX} | 400 |
-| [values in JSON and lists](#values-in-a-request) | {proto/src/json_weight WEIGHT_MAX} | 413 |
+| [values in JSON and lists](#values-in-a-request) | {proto/src/json_weight WEIGHT_MAX}; in the specification of an MCP server without its tools, or in an agent or skill card, {crates/service/src/ai OBJECT_WEIGHT_MAX} | 413 |
 | page of a config's history; of `/v2/ns/service/list` | {crates/http/src/config/history PAGE_SIZE_MAX}; {crates/http/src/naming/v2 PAGE_SIZE_MAX} entries | truncated, as in Nacos |
 | subscribers of a service in a list | {crates/service/src/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
 | instances found by a partial address | {crates/service/src/naming/find INSTANCES_MAX} | 400 |
@@ -49,7 +49,7 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 | concurrent requests of all connections | {crates/service/src/clients/load_monitor CONCURRENT_GRPC_REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
 | [throttled](../operations/overload.md#throttling) requests of a connection | {crates/service/src/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | elements of a list; entries of a map | {proto/src/nacos/value LIST_ITEMS_MAX}; {proto/src/nacos/value MAP_ENTRIES_MAX} | error 502 |
-| [values](#values-in-a-request) in a specification or an agent card | {proto/src/json_weight WEIGHT_MAX} | error 502 |
+| [values](#values-in-a-request) in a field with free-form JSON | {proto/src/json_weight WEIGHT_MAX} | error 502 |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {crates/grpc/src/body BODY_TIMEOUT} | closed |
 | large or incomplete requests; incomplete stream messages from {crates/grpc/src/body RESERVATION_STEP_BYTES} | {crates/grpc/src/body CONNECTION_BODY_BYTES_MAX} for each connection, {crates/grpc/src/body TOTAL_BODY_BYTES_MAX} in total | gRPC status 8; for streams, closed |

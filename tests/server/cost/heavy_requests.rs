@@ -36,7 +36,7 @@ async fn every_route_rejects_too_many_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_are_counted_in_every_encoding() {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_open().await;
     let objects = too_many_objects();
     let changes = format!(r#"{{"changes":{objects}}}"#);
     let release = || server.request("POST", RELEASES);
@@ -58,6 +58,11 @@ async fn values_are_counted_in_every_encoding() {
     }
     let halves = format!("ids={0}&ids={0}", "1,".repeat(WEIGHT_MAX / 2 + 1));
     assert_rejected(&instance().form(&halves).await, "repeated parameter");
+
+    let card = json!({"name": "a", "skills": vec![0; 100_001]}).to_string();
+    let form = encode_form(&[("agentName", "a"), ("agentCard", &card)]);
+    let response = server.post("/nacos/v3/admin/ai/a2a", &form).await;
+    assert!(response.body.contains("more than 100000 values"), "{response:?}");
 
     let mut client = server.client().await;
     let card = format!(r#"{{"agentName":"a","agentCard":{{"skills":{objects}}}}}"#);

@@ -15,6 +15,7 @@ MEMORY_BYTES_MAX = 5 * BODY_BYTES
 DELAY_S_MAX = 1.0
 # Slightly below the limit for the values of a request.
 ACCEPTED_WEIGHT = 499_000
+ACCEPTED_CARD_WEIGHT = 99_000
 JSON = "application/json"
 FORM = "application/x-www-form-urlencoded"
 
@@ -30,7 +31,7 @@ NACOS_PARAMETERS = [
     ("/cluster$", "serviceName=s&clusterName=c&checkPort=1&useInstancePort4Check=true", ["healthChecker"]),
     ("/ai/mcp$", "mcpName=m", ["serverSpecification"]),
     ("/ai/mcp$", SERVER, ["toolSpecification", "endpointSpecification"]),
-    ("/ai/a2a$", "agentName=a", ["agentCard"]),
+    ("/ai/a2a$", "agentName=m", ["agentCard"]),
     ("/ai/skills/draft$", "skillName=s", ["skillCard"]),
     ("/ai/prompt(/draft)?$", "promptKey=p&version=1.0.0&template=t", ["variables"]),
     ("/ai/.*/labels$", "mcpName=m&promptKey=p&skillName=s", ["labels"]),
@@ -73,7 +74,9 @@ def rejected_bodies() -> list[Body]:
 def accepted_values() -> dict[str, str]:
     """The JSON that needs the most memory without exceeding the limit."""
     chain = '{"a":' * 100 + "0" + "}" * 100
+    card = '"name":"m","version":"1","protocol":"stdio","protocolVersion":"1","url":"http://a","preferredTransport":"a"'
     return {
+        "valid card": "{" + card + ',"capabilities":{"a":[' + ",".join([chain] * (ACCEPTED_CARD_WEIGHT // 401)) + "]}}",
         "empty objects": "[" + ",".join(["{}"] * (ACCEPTED_WEIGHT // 5)) + "]",
         "nested objects": "[" + ",".join([chain] * (ACCEPTED_WEIGHT // 401)) + "]",
         "strings": "[" + ",".join(['"a"'] * ACCEPTED_WEIGHT) + "]",

@@ -164,7 +164,13 @@ fn parse_full_heartbeat<'a>(beat: &str, named: NewInstance<'a>) -> Result<NewIns
     let mut raw: BTreeMap<String, &RawValue> = serde_json::from_str(beat).map_err(|_| unreadable())?;
     let metadata = raw.remove("metadata").map(metadata::from_json);
     let metadata = metadata.map_or(Some(Metadata::default()), |read| read);
-    let fields: serde_json::Map<String, Value> = serde_json::from_str(beat).map_err(|_| unreadable())?;
+    let mut fields = BTreeMap::new();
+    for name in ["ip", "port", "cluster", "weight"] {
+        if let Some(value) = raw.get(name) {
+            let value: Value = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
+            fields.insert(name, value);
+        }
+    }
     let text = |name: &str| {
         let text = fields.get(name)?.as_str()?;
         (!text.trim().is_empty()).then(|| text.to_owned().into())
