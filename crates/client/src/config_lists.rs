@@ -79,7 +79,7 @@ fn parse_md5_hex(text: &str) -> Option<Md5Hex> {
 }
 
 /// Builds a substring search pattern. Servers match a pattern without `*` against the entire name.
-fn substring_pattern(text: &str) -> String {
+pub fn substring_pattern(text: &str) -> String {
     if text.is_empty() || text.contains('*') {
         return text.to_owned();
     }

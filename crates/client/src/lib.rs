@@ -48,7 +48,7 @@ use tokio::time::Instant;
 pub use self::ai_resources::ResourceMarks;
 pub use self::attributes::Attributes;
 pub use self::config_change::ConfigChange;
-pub use self::config_lists::ListedConfig;
+pub use self::config_lists::{ListedConfig, substring_pattern};
 pub use self::configs::{Condition, Config, NewConfig};
 pub use self::encrypted::is_cipher_data_id;
 pub use self::error_message::Message;

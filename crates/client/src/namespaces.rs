@@ -5,7 +5,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::configs::check_response_is_true;
+use super::releases::parse_response;
 use super::{Client, Result, first_field_as_string};
+use domain::api::links::LinkJson;
 
 /// An entry in a server's namespace list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -19,6 +21,9 @@ pub struct Namespace {
     pub description: String,
     /// Number of configs in the namespace.
     pub configs: String,
+    /// The link to its parent, which only rnacos has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<LinkJson>,
 }
 
 impl Client {
@@ -39,19 +44,22 @@ impl Client {
                 response.get("data").cloned().unwrap_or_default()
             }
         };
-        let namespace = |row: &Value| Namespace {
-            id: match first_field_as_string(row, &["namespace"]) {
-                id if id.is_empty() => "public".to_owned(),
-                id => id,
-            },
-            name: first_field_as_string(row, &["namespaceShowName"]),
-            description: first_field_as_string(row, &["namespaceDesc"]),
-            configs: first_field_as_string(row, &["configCount"]),
+        let namespace = |row: &Value| {
+            Ok(Namespace {
+                id: match first_field_as_string(row, &["namespace"]) {
+                    id if id.is_empty() => "public".to_owned(),
+                    id => id,
+                },
+                name: first_field_as_string(row, &["namespaceShowName"]),
+                description: first_field_as_string(row, &["namespaceDesc"]),
+                configs: first_field_as_string(row, &["configCount"]),
+                link: parse_response(row["link"].clone())?,
+            })
         };
         let rows = response
             .as_array()
             .ok_or_else(|| super::invalid_response("the namespaces"))?;
-        Ok(rows.iter().map(namespace).collect())
+        rows.iter().map(namespace).collect()
     }
 
     /// Lists all namespaces with their descriptions. Nacos before 2.2 omits descriptions from its list, so each

@@ -2,17 +2,14 @@
 
 use super::releases::{invalid_response, parse_response};
 use super::{Attributes, Client, Result};
-use domain::api::promotion::{PromotedAttributes, PromotionItem, PromotionPlan, PromotionRequest};
+use domain::api::promotion::{PromotedAttributes, PromotionPlan, PromotionRequest};
 
 impl Client {
     /// Fetches all pages of a plan. `None` if the server does not plan promotions.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn plan_promotion(
-        &mut self,
-        mut request: PromotionRequest,
-    ) -> Result<Option<Vec<PromotionItem>>> {
+    pub async fn plan_promotion(&mut self, mut request: PromotionRequest) -> Result<Option<PromotionPlan>> {
         let mut items = Vec::new();
         loop {
             let body = serde_json::to_vec(&request).map_err(|error| invalid_response(&error))?;
@@ -24,7 +21,13 @@ impl Client {
             items.extend(page.items);
             request.cursor = page.next_cursor;
             if request.cursor.is_none() {
-                return Ok(Some(items));
+                return Ok(Some(PromotionPlan {
+                    items,
+                    total: page.total,
+                    next_cursor: None,
+                    environment_keys: page.environment_keys,
+                    warnings: page.warnings,
+                }));
             }
         }
     }

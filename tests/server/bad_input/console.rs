@@ -91,7 +91,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case(
             "namespaces=public&state=x",
             400,
-            "expected same, differs, missing, unequal or unknown",
+            "expected same, differs, missing, inherited, unequal or unknown",
         ),
         unparsable_value_case("namespaces=public&withText=perhaps", "boolean"),
     ]);

@@ -452,8 +452,8 @@ export const server: Record<string, string> = {
   'at most {} services can be queried per request, got {}': '一次最多查询 {1} 个服务，不能是 {2} 个',
   'services must be a JSON array of service names: {}': 'services 不是名称的 JSON 列表：{1}',
   'at most {} namespaces can be compared, got {}': '最多比较 {1} 个命名空间，不能是 {2} 个',
-  "invalid state '{}': expected same, differs, missing, unequal or unknown":
-    '状态 {1} 不是 same、differs、missing、unequal 或 unknown',
+  "invalid state '{}': expected same, differs, missing, inherited, unequal or unknown":
+    '状态 {1} 不是 same、differs、missing、inherited、unequal 或 unknown',
   "invalid order '{}': expected changed or name": '排序方式 {1} 不是 changed 或 name',
   'configs must be a JSON array of groups and Data IDs: {}': 'configs 不是由 Group 和 Data ID 组成的 JSON 列表：{1}',
   'the search text is too long': '搜索内容过长',

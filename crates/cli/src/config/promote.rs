@@ -7,7 +7,7 @@ use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_promotio
 use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
-use crate::output::format_count;
+use crate::output::{format_count, warn};
 use crate::{CommandResult, Context, Failure, namespace_keys};
 use domain::api::promotion::{PromotionItem, PromotionReason, PromotionRequest};
 use domain::model::NamespaceId;
@@ -116,7 +116,9 @@ async fn fetch_plan(
         at_ms: command.route.release_mode().at_ms,
         ..PromotionRequest::default()
     };
-    let items = context.client.plan_promotion(request).await?;
+    let plan = context.client.plan_promotion(request).await?;
+    plan.iter().flat_map(|plan| &plan.warnings).for_each(warn);
+    let items = plan.map(|plan| plan.items);
     if items.is_none() && context.client.is_rnacos().await? {
         let views = namespace_keys::fetch_settings(context).await?;
         let ids = [&command.from, &command.to].map(|id| NamespaceId::new(id));

@@ -92,6 +92,9 @@ pub struct EnvironmentsJson<'a, Configs> {
     pub unequal: usize,
     /// Number of configs in the state `unknown`.
     pub unknown: usize,
+    /// Number of configs in the state `inherited`.
+    #[serde(default)]
+    pub inherited: usize,
     /// A page of the compared configs.
     pub configs: Configs,
 }
@@ -104,7 +107,7 @@ pub struct EnvironmentRowJson<'a> {
     pub group_name: &'a str,
     /// Data ID of the config.
     pub data_id: &'a str,
-    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
+    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `inherited`, `unequal` or `unknown`.
     pub state: Option<&'a str>,
     /// Whether the contents differ, other than in environment-specific keys.
     pub differs: bool,
@@ -136,8 +139,11 @@ pub struct EnvironmentCellJson<'a> {
     pub r#type: &'a str,
     /// Time of the last change, as Unix time in milliseconds.
     pub modified_ms: i64,
-    /// The content, unless the response would become too large.
+    /// The content, unless the response would become too large, or the config is inherited and uses secrets.
     pub content: Option<Cow<'a, str>>,
+    /// The ancestor that stores the config, if the namespace inherits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited_from: Option<String>,
 }
 
 /// All settings of a namespace.

@@ -20,6 +20,14 @@ pub struct LinkJson {
     pub services: bool,
 }
 
+impl LinkJson {
+    /// The warning for an operation that copies the configs of the child.
+    pub fn own_configs_warning(&self, child: &str) -> String {
+        let parent = &self.parent;
+        format!("namespace {child} inherits from {parent}, but only its own configs are included")
+    }
+}
+
 impl From<&Link> for LinkJson {
     fn from(link: &Link) -> LinkJson {
         LinkJson {

@@ -70,6 +70,9 @@ pub struct PromotionPlan {
     pub environment_keys: Vec<String>,
     /// The configs, sorted by their group and Data ID in the target.
     pub items: Vec<PromotionItem>,
+    /// Names each source that has a parent, because inherited configs are not copied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// What happens to one config.

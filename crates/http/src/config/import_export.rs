@@ -22,7 +22,7 @@ use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
 use domain::environment_keys::Marks;
-use domain::model::{NamespaceId, format_date_time};
+use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::config::import_export::{ImportConflictPolicy, ImportItem, ImportTarget, TransferResult};
@@ -70,6 +70,14 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
         Some(_) => VisibilityFilter::allow_all(),
         None => call.visibility_filter(Kind::Config, Some(&namespace))?,
     };
+    let sources = match &chosen {
+        Some(ids) => {
+            let keys = call.services.configs.keys_by_id(ids);
+            keys.iter().map(ConfigKey::namespace_id).collect()
+        }
+        None => BTreeSet::from([namespace.clone()]),
+    };
+    let warnings = call.services.configs.own_configs_warnings(&sources);
     let query = Query {
         data_id: Pattern::blur(text(&["dataId"])),
         group: Pattern::blur(params.group().unwrap_or_default()),
@@ -89,6 +97,9 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         if let Ok(name) = HeaderValue::try_from(name) {
             headers.insert(CONTENT_DISPOSITION, name);
+        }
+        if !warnings.is_empty() {
+            reply::add_warning_header(headers, &warnings.join("\n"));
         }
         reply
     })

@@ -29,10 +29,11 @@ const CONTENTS_BYTES_MAX: usize = 4 << 20;
 /// Maximum number of environment-specific keys that are listed for one config.
 const LISTED_KEYS_MAX: usize = 1_000;
 
-const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
+const COMPARISON_NAMES: [(&str, ContentComparison); 6] = [
     ("same", ContentComparison::Same),
     ("differs", ContentComparison::Differs),
     ("missing", ContentComparison::Missing),
+    ("inherited", ContentComparison::Inherited),
     ("unequal", ContentComparison::Unequal),
     ("unknown", ContentComparison::Unknown),
 ];
@@ -68,7 +69,7 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
                 let known = COMPARISON_NAMES.iter().find(|(name, _)| *name == text);
                 let (_, agreement) = known.ok_or_else(|| {
                     Error::Invalid(format!(
-                        "invalid state '{text}': expected same, differs, missing, unequal or unknown"
+                        "invalid state '{text}': expected same, differs, missing, inherited, unequal or unknown"
                     ))
                 })?;
                 Some(*agreement)
@@ -87,6 +88,7 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
             missing: found.missing,
             unequal: found.unequal,
             unknown: found.unknown,
+            inherited: found.inherited,
             configs: PageJson::with_lazy_items(&found.page, |row| config_row_json(row, &found.marks, &room)),
         })
     })
@@ -102,10 +104,13 @@ fn config_row_json<'a>(
     let state = COMPARISON_NAMES.iter().find(|(_, one)| *one == agreement);
     let key = row.first_config().map(|entry| &entry.key);
     let needs_contents = agreement != ContentComparison::Same || row.differs_in_environment_keys;
-    let cells = row.cells.iter().map(|entry| {
+    let cells = row.cells.iter().enumerate().map(|(position, entry)| {
         entry.as_ref().map(|entry| {
+            let is_inherited = row.inherited.contains(&position);
+            // A link does not grant access to a config that uses secrets.
+            let is_granted = !is_inherited || entry.attributes.secret_versions.is_empty();
             let rest = room.get().checked_sub(entry.content.len());
-            let text = rest.filter(|_| needs_contents).map(|rest| {
+            let text = rest.filter(|_| needs_contents && is_granted).map(|rest| {
                 room.set(rest);
                 String::from_utf8_lossy(&entry.content)
             });
@@ -115,6 +120,7 @@ fn config_row_json<'a>(
                 r#type: entry.attributes.kind.as_str(),
                 modified_ms: entry.modified_ms,
                 content: text,
+                inherited_from: is_inherited.then(|| entry.key.public_namespace().to_owned()),
             }
         })
     });

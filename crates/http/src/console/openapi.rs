@@ -191,7 +191,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Required "namespaces": String, "Comma-separated namespace IDs.";
         Optional "name": String, "Returns only configs whose name contains this text.";
         Optional "state": String,
-            "Filters by comparison result: `same`, `differs`, `missing`, `unequal` or `unknown`.";
+            "Filters by comparison result: `same`, `differs`, `missing`, `inherited`, `unequal` or `unknown`.";
         Optional "overlapping": bool, "Makes `state=differs` also match configs that are missing from some namespaces \
             and differ among the others.";
         Optional "withText": bool, "Includes the contents of configs that differ between the namespaces.";

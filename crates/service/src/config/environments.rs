@@ -29,6 +29,8 @@ pub enum ContentComparison {
     Differs,
     /// The config is missing from a namespace.
     Missing,
+    /// Like `Same`, but some namespaces store the config and the others inherit it.
+    Inherited,
     /// Either `Differs` or `Missing`. Only used as a filter.
     Unequal,
     /// The client may not read the config in some namespaces. The readable ones have the same content.
@@ -42,6 +44,8 @@ pub struct EnvironmentRow {
     pub cells: Vec<Option<Arc<Entry>>>,
     /// Positions of the namespaces in which the client may not read the config, regardless of whether it exists there.
     pub unreadable: Vec<usize>,
+    /// Positions of the namespaces that inherit the config. Their cells contain the config of an ancestor.
+    pub inherited: Vec<usize>,
     /// Whether the contents differ, but promoting each of them to the later namespaces would change none.
     pub differs_in_environment_keys: bool,
 }
@@ -133,6 +137,8 @@ impl EnvironmentRow {
             ContentComparison::Differs
         } else if empty > 0 {
             ContentComparison::Unknown
+        } else if (1..self.cells.len()).contains(&self.inherited.len()) {
+            ContentComparison::Inherited
         } else {
             ContentComparison::Same
         }
@@ -184,6 +190,13 @@ pub struct EnvironmentFilter {
     pub without_ai: bool,
 }
 
+impl EnvironmentFilter {
+    fn matches(&self, entry: &Entry) -> bool {
+        let has_name = self.name.matches(entry.key.data_id()) || self.name.matches(entry.key.group());
+        has_name && !(self.without_ai && is_internal_ai_config(&entry.key, &entry.attributes))
+    }
+}
+
 /// A page of configs, with totals over all pages.
 #[derive(Clone, Debug)]
 pub struct EnvironmentComparison {
@@ -199,13 +212,15 @@ pub struct EnvironmentComparison {
     pub unequal: usize,
     /// Number of configs that cannot be compared because the client may not read them in some namespaces.
     pub unknown: usize,
+    /// Number of configs that some namespaces store, and the others inherit with the same content.
+    pub inherited: usize,
     /// The environment-specific keys that the comparison has respected.
     pub marks: EnvironmentMarks,
 }
 
 impl Configs {
-    /// Compares the configs in the given namespaces that match the filter and that the client may see. This visits
-    /// every config, so call it from a blocking thread.
+    /// Compares the configs in the given namespaces that match the filter and that the client may see, including
+    /// the inherited ones. This visits every config, so call it from a blocking thread.
     ///
     /// # Errors
     /// The stored environment-specific keys cannot be read.
@@ -217,17 +232,19 @@ impl Configs {
     ) -> Result<EnvironmentComparison> {
         let marks = self.environment_marks(namespaces)?;
         let mut all = Vec::new();
+        let links = self.state.namespace_links();
         for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
-            self.state
-                .for_each(&Query::all(namespace.clone()), visible, |entry| {
-                    if [entry.key.data_id(), entry.key.group()]
-                        .iter()
-                        .any(|name| wanted.name.matches(name))
-                        && !(wanted.without_ai && is_internal_ai_config(&entry.key, &entry.attributes))
-                    {
-                        all.push((stage, entry));
-                    }
-                });
+            let query = Query::all(namespace.clone());
+            self.state.for_each(&query, visible, |entry| {
+                if wanted.matches(&entry) {
+                    all.push((stage, entry));
+                }
+            });
+            for (key, entry) in self.state.inherited_configs(&links, &query) {
+                if visible.is_visible(&Resource::config(&key)) && wanted.matches(&entry) {
+                    all.push((stage, entry));
+                }
+            }
         }
         all.sort_unstable_by(|(stage, one), (other_stage, other)| {
             compare_by_name(one, other).then(stage.cmp(other_stage))
@@ -237,6 +254,7 @@ impl Configs {
         let mut missing = 0;
         let mut unequal = 0;
         let mut unknown = 0;
+        let mut inherited = 0;
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
             let mut row = build_environment_row(places, namespaces);
@@ -251,6 +269,7 @@ impl Configs {
             };
             unequal += usize::from(is(ContentComparison::Unequal));
             unknown += usize::from(is(ContentComparison::Unknown));
+            inherited += usize::from(is(ContentComparison::Inherited));
             same += usize::from(is(ContentComparison::Same));
             differing += usize::from(is(ContentComparison::Differs));
             missing += usize::from(is(ContentComparison::Missing));
@@ -265,6 +284,7 @@ impl Configs {
             missing,
             unequal,
             unknown,
+            inherited,
             marks,
         })
     }
@@ -294,6 +314,7 @@ fn build_environment_row(
 ) -> EnvironmentRow {
     let mut cells = Vec::with_capacity(namespaces.len());
     let mut unreadable = Vec::new();
+    let mut inherited = Vec::new();
     for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
         let found = places.iter().find(|(place, _)| *place == stage);
         let is_hidden = |(_, entry): &(usize, Arc<Entry>)| {
@@ -305,11 +326,15 @@ fn build_environment_row(
         if found.is_none() && places.first().is_some_and(is_hidden) {
             unreadable.push(stage);
         }
+        if found.is_some_and(|(_, entry)| entry.key.namespace() != namespace.as_str()) {
+            inherited.push(stage);
+        }
         cells.push(found.map(|(_, entry)| Arc::clone(entry)));
     }
     EnvironmentRow {
         cells,
         unreadable,
+        inherited,
         differs_in_environment_keys: false,
     }
 }

@@ -87,6 +87,11 @@ pub fn plan_promotion(
         }
     }
     plan.environment_keys = Vec::from_iter(shown_marks);
+
+    // A child without configs of its own has no items.
+    let named_source = request.source_namespace_id.as_deref().map(NamespaceId::new);
+    let sources = BTreeSet::from_iter(sources.into_iter().chain(named_source));
+    plan.warnings = configs.own_configs_warnings(&sources);
     Ok(plan)
 }
 

@@ -1,5 +1,7 @@
 //! Warns of the effects that a release has through the links between namespaces.
 
+use std::collections::BTreeSet;
+
 use super::{Release, Releases, config_display_name};
 use crate::base::caller::{Caller, Identity};
 use domain::config::batch::{BatchStep, BatchStepOperation};
@@ -31,7 +33,28 @@ impl Releases {
             warnings.extend(found.into_iter().flatten().map(|text| format!("{name}: {text}")));
         }
         warnings.dedup();
+
+        // A shared config is meant to reach the children, so only those who still decide about a change are told.
+        let options = &caller.release_options;
+        if options.is_dry_run || options.proposal.is_some() {
+            warnings.extend(self.receivers_warning(release));
+        }
         warnings
+    }
+
+    /// Names the receivers of all changes except deletions, which have a warning of their own.
+    fn receivers_warning(&self, release: &Release) -> Option<String> {
+        let mut namespaces = BTreeSet::new();
+        for step in &release.steps {
+            if matches!(step.change, BatchStepOperation::Remove(_)) && step.gray_name().is_none() {
+                continue;
+            }
+            let receivers = self.state.config_receivers(step.key()).receivers;
+            let inheriting = receivers.iter().filter(|receiver| receiver.is_inherited);
+            namespaces.extend(inheriting.map(|receiver| receiver.key.namespace().to_owned()));
+        }
+        let names = list_namespaces(&Vec::from_iter(namespaces.iter().map(String::as_str)))?;
+        Some(format!("this change also reaches these namespaces: {names}"))
     }
 
     fn new_override_warning(&self, step: &BatchStep) -> Option<String> {
