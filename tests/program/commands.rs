@@ -26,6 +26,7 @@ mod nacos_replacement;
 mod names;
 mod outdated_changes;
 mod outdated_targets;
+mod parent_namespaces;
 mod pipelines_of_0_8;
 mod pipes;
 mod promotion;

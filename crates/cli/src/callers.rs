@@ -29,11 +29,17 @@ pub(super) async fn show_callers(
     let mut namespaces = vec![None; rows.len()];
     for called in dependencies.called {
         namespaces.push(Some(called.key.namespace_id.clone()));
+        let source = called.source.map(|source| format!(" (inherited from {source})"));
         rows.push([
             "calls".to_owned(),
             called.key.name,
             format!("{}/{}", called.healthy, called.instances),
-            format!("{}/{}", called.key.namespace_id, called.key.group_name),
+            format!(
+                "{}/{}{}",
+                called.key.namespace_id,
+                called.key.group_name,
+                source.unwrap_or_default()
+            ),
         ]);
     }
     for config in dependencies.configs {
@@ -67,11 +73,15 @@ fn caller_row(callers: CallersJson) -> [String; 4] {
         .services
         .first()
         .map_or(&callers.application, |service| &service.name);
+    let child = callers
+        .namespace_id
+        .as_ref()
+        .map(|id| format!(" (in namespace {id})"));
     [
         "caller".to_owned(),
         text_or_dash(name),
         callers.count.to_string(),
-        Vec::from_iter(callers.addresses).join(" "),
+        Vec::from_iter(callers.addresses).join(" ") + &child.unwrap_or_default(),
     ]
 }
 

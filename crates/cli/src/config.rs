@@ -9,6 +9,7 @@ mod directory_scan;
 mod dubbo;
 mod edit;
 mod gray;
+mod inherited;
 pub(crate) mod plan;
 mod promote;
 pub(crate) mod proposals;
@@ -30,12 +31,12 @@ use crate::arguments::gray::GrayTarget;
 use crate::arguments::server::ConnectionArgs;
 use crate::output::{format_table, parse_response, warn};
 use crate::typo_hints::missing_config_message;
-use crate::watch;
-use crate::{CommandResult, Context, Failure, Output};
+use crate::{CommandResult, Context, Failure, Output, inheritance, watch};
 use client::{Config, ReleaseOptions};
 use domain::api::configs::FoundConfigJson;
 use domain::model::format_date_time;
 use engine::settings::Settings;
+use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();
@@ -75,7 +76,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             };
             let change_options = ChangeOptions::new(message, &route);
             if *delete {
-                remove(open(server).await?, name, change_options).await
+                remove(open(server).await?, name, change_options, true).await
             } else {
                 write::propose_file(open(server).await?, name, file, change_options).await
             }
@@ -139,12 +140,14 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             name,
             message,
             route,
+            yes,
             server,
         } => {
             remove(
                 open(server).await?,
                 name,
                 ChangeOptions::new(&or_empty(message), &route.release_mode()),
+                *yes,
             )
             .await
         }
@@ -152,8 +155,16 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             pattern,
             namespace,
             group,
+            inherited,
             server,
-        } => list(read_only(server).await?, namespace, group, pattern).await,
+        } => {
+            let context = read_only(server).await?;
+            if *inherited {
+                inherited::list(context, namespace, group, pattern).await
+            } else {
+                list(context, namespace, group, pattern).await
+            }
+        }
         ConfigCommand::Search {
             text: search_text,
             namespace,
@@ -226,6 +237,12 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
     let configs = context.client.find_configs(namespace, group, pattern).await?;
+    if let Some(link) = inheritance::link_of(&mut context.client, namespace).await? {
+        print_error(format_args!(
+            "namespace {namespace} also inherits the configs of {}; list them with --inherited",
+            link.parent
+        ));
+    }
     let header = ["GROUP", "DATA ID", "TYPE", "MD5"];
     let output = if context.json {
         Output::json(&configs)

@@ -55,6 +55,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 .await?;
             crate::namespace::require_namespace(&mut context, &namespace).await?;
             let client = &mut context.client;
+            crate::inheritance::warn_if_child(client, &namespace).await?;
             let mut excluded = items_excluded_from_zip(client, &namespace).await?;
             if secrets.resolve_secrets {
                 secrets::write_resolved_zip(client, &namespace, &file).await?;

@@ -23,6 +23,7 @@ mod export;
 mod follow;
 mod health;
 mod import;
+mod inheritance;
 mod last_synced;
 mod limit;
 mod machine;

@@ -1,6 +1,7 @@
 //! `rnacos namespace …`
 
 mod approvals;
+mod parent;
 
 use http::Method;
 use serde_json::json;
@@ -27,14 +28,29 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             id,
             name,
             description,
+            child,
             server,
         } => {
             let mut context = Context::open(server, settings)?;
             check_id_is_no_name(&mut context, id).await?;
-            context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
+            if let Some(parent) = &child.parent {
+                let context = context.check_namespaces(&[parent]).await?;
+                return parent::add_child(context, id, name, description, child).await;
+            }
+            context.confirm_write(&format!("create namespace {id}"))?;
             context.client.create_namespace(id, name, description).await?;
             Ok(Output::success(context.json, format!("created namespace {id}")))
+        }
+        NamespaceCommand::Parent(command) if command.parent.is_none() && !command.none => {
+            parent::show(reader(&command.server, &command.id).await?, &command.id).await
+        }
+        NamespaceCommand::Parent(command) => {
+            let context = writer(&command.server, &command.id).await?;
+            let context = context
+                .check_namespaces(command.parent.as_deref().as_slice())
+                .await?;
+            parent::change(context, command).await
         }
         NamespaceCommand::Syntax {
             id,
@@ -70,7 +86,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             }
             None => show_approval_rules(reader(server, id).await?, id).await,
         },
-        NamespaceCommand::Rm { id, server } => remove(writer(server, id).await?, id).await,
+        NamespaceCommand::Rm { id, yes, server } => remove(writer(server, id).await?, id, *yes).await,
     }
 }
 
@@ -96,12 +112,17 @@ async fn list(mut context: Context) -> CommandResult {
         .iter()
         .map(|it| [it.id.clone(), it.name.clone(), it.configs.clone()])
         .collect();
-    Ok(Output::table(
-        context.json,
-        &found,
-        ["ID", "NAME", "CONFIGS"],
-        &rows,
-    ))
+    let table = Output::table(context.json, &found, ["ID", "NAME", "CONFIGS"], &rows);
+    if context.json || found.iter().all(|namespace| namespace.link.is_none()) {
+        return Ok(table);
+    }
+
+    let links = found.iter().map(|namespace| namespace.link.as_ref());
+    let parents = links.clone().map(|link| link.map_or("-", |link| &link.parent));
+    let kinds = links.map(|link| link.map_or("-", parent::inherited_kinds));
+    Ok(table
+        .with_column("PARENT", parents.map(str::to_owned))
+        .with_column("INHERITS", kinds.map(str::to_owned)))
 }
 
 /// Rejects a namespace that is not listed and has no configs, because its ID is probably mistyped.
@@ -115,13 +136,22 @@ pub(crate) async fn require_namespace(context: &mut Context, id: &str) -> Result
     )))
 }
 
-async fn remove(mut context: Context, id: &str) -> CommandResult {
+async fn remove(mut context: Context, id: &str, yes: bool) -> CommandResult {
     let all = context.client.namespaces().await?;
     // Some servers report success when deleting a nonexistent namespace.
     let Some(there) = all.into_iter().find(|it| it.id == *id) else {
         return Err(Failure::Failed(format!("namespace {id} not found")));
     };
-    context.confirm_write(&format!("delete namespace {id}"))?;
+    if let Some(link) = &there.link {
+        let question = format!(
+            "delete namespace {id}; this ends its link, so its applications lose the {} of {}",
+            parent::inherited_kinds(link),
+            link.parent
+        );
+        context.confirm_on_terminal(&question, yes)?;
+    } else {
+        context.confirm_write(&format!("delete namespace {id}"))?;
+    }
     let advice = format!(
         "remove the namespace's approval rules first; list them with `rnacos namespace approvals {id}`"
     );

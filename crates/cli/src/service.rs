@@ -7,10 +7,11 @@ use serde_json::{Map, Value};
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::ConnectionArgs;
 use crate::output::warn;
-use crate::{CommandResult, Context, Failure, Output, callers, typo_hints, watch};
+use crate::{CommandResult, Context, Failure, Output, callers, inheritance, typo_hints, watch};
 use client::{Address, ClientError, Instance};
 use domain::model::address;
 use engine::settings::Settings;
+use engine::terminal::print_error;
 
 /// How often, and at which interval, the removal of an ephemeral instance is checked.
 const REMOVAL_CHECKS: usize = 8;
@@ -32,8 +33,16 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
         ServiceCommand::Ls {
             pattern,
             namespace,
+            inherited,
             server,
-        } => list(read(server).await?, namespace, pattern).await,
+        } => {
+            let context = read(server).await?;
+            if *inherited {
+                list_inherited(context, namespace, pattern).await
+            } else {
+                list(context, namespace, pattern).await
+            }
+        }
         ServiceCommand::Get { name, server } => get(read(server).await?, name).await,
         ServiceCommand::Callers {
             name,
@@ -177,6 +186,13 @@ fn has_address(instance: &Instance, wanted: &str) -> bool {
 
 async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandResult {
     let found = context.client.services(namespace, pattern).await?;
+    let link = inheritance::link_of(&mut context.client, namespace).await?;
+    if let Some(link) = link.filter(|link| link.services) {
+        print_error(format_args!(
+            "namespace {namespace} also inherits the services of {}; list them with --inherited",
+            link.parent
+        ));
+    }
     let rows: Vec<_> = found
         .iter()
         .map(|it| [&it.group, &it.name, &it.instances, &it.healthy].map(String::clone))
@@ -187,6 +203,23 @@ async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandRe
         .is_empty()
         .then(|| format!("no {matching}services found in namespace {namespace}"));
     Ok(Output::table(context.json, &found, head, &rows).with_stderr_message(note))
+}
+
+async fn list_inherited(mut context: Context, namespace: &str, pattern: &str) -> CommandResult {
+    let services = inheritance::inherited_services(&mut context.client, namespace, pattern).await?;
+    let rows = services.iter().map(|service| {
+        [
+            service.key.group_name.clone(),
+            service.key.name.clone(),
+            service.instances.to_string(),
+            service.healthy.to_string(),
+            service.source.clone(),
+        ]
+    });
+    let head = ["GROUP", "SERVICE", "INSTANCES", "HEALTHY", "SOURCE"];
+    let table = Output::table(context.json, &services, head, &Vec::from_iter(rows));
+    let sources = services.iter().map(|service| [&service.source]);
+    context.with_namespace_names(table, sources).await
 }
 
 async fn get(mut context: Context, name: &ServiceName) -> CommandResult {

@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 
 use crate::Failure;
+use crate::inheritance::{config_of_ancestor, inherited_services};
 use crate::output::warn;
 use client::{Client, ClientError, ReadConsistency, ResourceKey};
+use domain::api::links::InheritedConfig;
 use domain::model::{UnknownNamespace, nearest_name};
 
 /// Maximum number of groups listed in a hint.
@@ -84,6 +86,14 @@ pub(crate) async fn missing_config_message(
     client: &mut Client,
     (namespace, group, data_id): ResourceKey<'_>,
 ) -> String {
+    if let Ok(Some(InheritedConfig { source, .. })) =
+        config_of_ancestor(client, (namespace, group, data_id)).await
+    {
+        return format!(
+            "config {namespace}/{group}/{data_id} is inherited from namespace {source}; select that namespace with -n, \
+             or override the config with `rnacos config edit`"
+        );
+    }
     let groups = groups_of_config(client, namespace, data_id).await;
     format!(
         "config {namespace}/{group}/{data_id} not found{}",
@@ -96,6 +106,18 @@ pub(crate) async fn missing_service_message(
     client: &mut Client,
     (namespace, group, name): ResourceKey<'_>,
 ) -> String {
+    let inherited = inherited_services(client, namespace, name)
+        .await
+        .unwrap_or_default();
+    if let Some(service) = inherited
+        .iter()
+        .find(|service| service.key.name == name && service.key.group_name == group)
+    {
+        return format!(
+            "service {namespace}/{group}/{name} is inherited from namespace {}; select that namespace with -n",
+            service.source
+        );
+    }
     let groups = groups_of_service(client, namespace, name).await;
     if groups.contains(group) {
         format!("service {namespace}/{group}/{name} has no instances")

@@ -177,6 +177,9 @@ pub(crate) enum ConfigCommand {
         message: Option<String>,
         #[command(flatten)]
         route: ReleaseModeFlags,
+        /// Do not ask for confirmation, even if applications then get the config of a parent namespace.
+        #[arg(short, long)]
+        yes: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -203,6 +206,9 @@ pub(crate) enum ConfigCommand {
             hide_default_value = true
         )]
         group: String,
+        /// List the configs that the namespace inherits, with their source, instead of its own.
+        #[arg(long)]
+        inherited: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },

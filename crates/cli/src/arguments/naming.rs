@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 
 use super::config::NamespacedGroup;
 use super::server::ConnectionArgs;
@@ -33,6 +33,9 @@ pub(crate) enum ServiceCommand {
             default_value = "public"
         )]
         namespace: String,
+        /// List the services that the namespace inherits, with their source, instead of its own.
+        #[arg(long)]
+        inherited: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -168,8 +171,15 @@ pub(crate) enum NamespaceCommand {
         #[arg(long, default_value = "", hide_default_value = true)]
         description: String,
         #[command(flatten)]
+        child: NewChildOptions,
+        #[command(flatten)]
         server: ConnectionArgs,
     },
+    /// Show or set the parent of a namespace. Applications get from the parent what their own namespace does not have.
+    ///
+    /// A user who may read a name in the namespace may also read what it inherits under that name. The command lists
+    /// what applications gain or lose before it changes anything.
+    Parent(ParentCommand),
     /// Show or set how configs with syntax errors are handled.
     ///
     /// The syntax check covers JSON, YAML, TOML, XML and properties.
@@ -227,9 +237,57 @@ pub(crate) enum NamespaceCommand {
         /// ID or name of the namespace.
         #[arg(value_name = "NAMESPACE")]
         id: String,
+        /// Do not ask for confirmation, even if the namespace has a parent.
+        #[arg(short, long)]
+        yes: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
+}
+
+/// The parent of a new namespace.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct NewChildOptions {
+    /// Inherit the configs of this namespace.
+    #[arg(long, value_name = "NAMESPACE")]
+    pub(crate) parent: Option<String>,
+    /// Also inherit the services of the parent.
+    #[arg(long, requires = "parent")]
+    pub(crate) services: bool,
+    /// Let this user read and write in the new namespace. The user must be allowed to read the parent.
+    #[arg(long = "for", value_name = "USER", requires = "parent")]
+    pub(crate) for_user: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+#[command(group = ArgGroup::new("change").args(["parent", "none"]))]
+pub(crate) struct ParentCommand {
+    /// ID or name of the namespace.
+    #[arg(value_name = "NAMESPACE")]
+    pub(crate) id: String,
+    /// ID or name of the new parent.
+    #[arg(value_name = "NAMESPACE")]
+    pub(crate) parent: Option<String>,
+    /// Also inherit the services of the parent. Without this flag, only configs are inherited.
+    #[arg(long, requires = "change", conflicts_with = "none")]
+    pub(crate) services: bool,
+    /// End the link to the parent.
+    #[arg(long)]
+    pub(crate) none: bool,
+    /// With --none: first copy the inherited configs into the namespace, so that applications keep them.
+    #[arg(long, requires = "change", conflicts_with = "parent")]
+    pub(crate) copy: bool,
+    /// Change the parent although the namespace or a descendant has approval rules. Requires the role `ROLE_EMERGENCY`.
+    #[arg(long, value_name = "REASON", requires = "change")]
+    pub(crate) emergency: Option<String>,
+    /// Only list what applications would gain or lose.
+    #[arg(long, requires = "change")]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) server: ConnectionArgs,
 }
 
 /// Additional scope of an approval rule, and how the rule is changed.

@@ -34,9 +34,14 @@ pub(super) async fn list(
     let states: &[&str] = if includes_equal {
         &[""]
     } else {
-        &["differs", "missing", "unknown"]
+        &["differs", "missing", "unknown", "inherited"]
     };
+    let mut inherited_count = 0;
     for state in states {
+        // A server without parent namespaces rejects this state.
+        if *state == "inherited" && inherited_count == 0 {
+            continue;
+        }
         for page in 1.. {
             let page = page.to_string();
             let size = PAGE_SIZE.to_string();
@@ -53,6 +58,7 @@ pub(super) async fn list(
                 .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
             let comparison: EnvironmentsJson<'_, ConfigPage> = parse_response(&response)?;
+            inherited_count = comparison.inherited;
             let items = comparison.configs.page_items;
             let is_last_page = items.len() < PAGE_SIZE;
             configs.extend(items);
@@ -87,9 +93,10 @@ fn comparison_row(config: &EnvironmentRowJson<'_>, namespaces: &[String]) -> [St
             if config.unreadable.contains(&position) {
                 return format!("{namespace}=?");
             }
-            let Some(md5) = cell.as_ref().map(|cell| cell.md5) else {
+            let Some(cell) = cell else {
                 return format!("{namespace}=-");
             };
+            let md5 = cell.md5;
             let index = distinct_md5s
                 .iter()
                 .position(|seen_md5| *seen_md5 == md5)
@@ -98,7 +105,10 @@ fn comparison_row(config: &EnvironmentRowJson<'_>, namespaces: &[String]) -> [St
                     distinct_md5s.len() - 1
                 });
             let letter = u8::try_from(index).map_or('?', |index| char::from(b'A'.saturating_add(index)));
-            format!("{namespace}={letter}")
+            match &cell.inherited_from {
+                Some(source) => format!("{namespace}={letter} (inherited from {source})"),
+                None => format!("{namespace}={letter}"),
+            }
         });
     let labels: Vec<_> = labels.collect();
     [

@@ -8,8 +8,10 @@ use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
 use crate::config::write::{ChangeOptions, ConfigOperation};
 use crate::config::{config_key, full_name, unified_diff};
-use crate::{CommandResult, Context, Failure, profile, release_report};
-use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
+use crate::inheritance::config_of_ancestor;
+use crate::{CommandResult, Context, Failure, Output, profile, release_report};
+use client::{ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseResult};
+use domain::api::links::InheritedConfig;
 use domain::archive::infer_config_type_name;
 use engine::platform;
 
@@ -32,9 +34,14 @@ pub(super) async fn edit(
         ));
         scheduled_content = Some(content);
     }
+    let mut inherited_content = None;
+    if base_config.is_none() && scheduled_content.is_none() {
+        inherited_content = content_to_override(&mut context, name).await?;
+    }
     let file = EditorTempFile::new(&name.data_id)?;
     let mut text = scheduled_content
         .as_deref()
+        .or(inherited_content.as_deref())
         .unwrap_or(content_or_empty(&base_config))
         .to_owned();
     let mut has_conflict_markers = false;
@@ -44,6 +51,11 @@ pub(super) async fn edit(
         let edited =
             read_config(&file.path).map_err(|failure| file.keep_after_failure(&failure.to_string()))?;
         text = edited.text;
+        if base_config.is_none() && inherited_content.as_ref() == Some(&text) {
+            file.remove();
+            let message = format!("{} is unchanged, and stays inherited", full_name(name));
+            return Ok(Output::success(context.json, message));
+        }
         if has_conflict_markers
             && text
                 .lines()
@@ -75,6 +87,22 @@ pub(super) async fn edit(
     }
 }
 
+/// An override replaces the whole inherited config, so it starts from that content.
+async fn content_to_override(context: &mut Context, name: &ConfigName) -> Result<Option<String>, Failure> {
+    match config_of_ancestor(&mut context.client, config_key(name)).await? {
+        Some(InheritedConfig {
+            content: None,
+            source,
+            ..
+        }) => Err(Failure::Failed(format!(
+            "{} is inherited from namespace {source}, where it uses secrets and you may not read it; write the whole \
+             override with `rnacos config put`",
+            full_name(name)
+        ))),
+        inherited => Ok(inherited.and_then(|config| config.content)),
+    }
+}
+
 enum EditPublishOutcome {
     Finished {
         message: String,
@@ -103,6 +131,16 @@ async fn publish(
                 result: ReleaseResult::default(),
             });
         }
+        let attributes = base_config.as_ref().map(|config| config.attributes.clone());
+        let previewed = NewConfig {
+            content: text,
+            attributes: &attributes.unwrap_or_default(),
+            message: options.message,
+            // A concurrent change is merged below.
+            condition: Condition::Any,
+        };
+        let change = ConfigChange::publish(&name.place.group, &name.data_id, previewed);
+        options.warn_before_change(context, name, change).await?;
         context.confirm_write(&format!("{}\n{}", full_name(name), unified_diff(base, text)))?;
         if let Some(at_ms) = options.release_options.at_ms
             && scheduled_content.is_some()

@@ -6,6 +6,7 @@ use super::write::ChangeOptions;
 use super::{config_key, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
 use crate::arguments::gray::{GrayCommand, GrayStepArgs};
+use crate::inheritance::is_linked;
 use crate::output::{sanitize_line, warn};
 use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure, Output};
@@ -163,6 +164,11 @@ fn new_step(action: GrayAction, args: &GrayStepArgs) -> GrayStep {
 async fn execute_step(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) -> CommandResult {
     let options = args.route.release_mode();
     let key = config_key(&args.name);
+    if !options.is_dry_run && is_linked(&mut context.client, key.0).await? {
+        // The warnings name the namespaces that receive the change.
+        let checked = send_step(&mut context, args, &step, &options.dry_run()).await?;
+        checked.released.warnings.iter().for_each(warn);
+    }
     if context.is_protected && !options.is_dry_run {
         let plan = send_step(&mut context, args, &step, &options.dry_run())
             .await?

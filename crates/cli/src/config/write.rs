@@ -6,17 +6,19 @@ use super::syntax::warn_about_syntax_error;
 use super::text_file::read_config;
 use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
+use crate::output::warn;
 use crate::release_report::{
     self, local_dry_run_result, proposal_message_suffix, unsupported_release_mode_error,
 };
-use crate::{CommandResult, Context, Failure, Output};
+use crate::{CommandResult, Context, Failure, Output, inheritance};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Reason, ReleaseOptions,
     ReleaseResult,
 };
+use domain::api::links::InheritedConfig;
 use domain::archive::infer_config_type_name;
 use domain::secret::reference;
-use engine::terminal::escape_lines;
+use engine::terminal::{escape_lines, print_error};
 
 /// Maximum number of publish attempts when the same config is modified concurrently.
 const PUBLISH_ATTEMPTS_MAX: usize = 20;
@@ -78,6 +80,30 @@ impl<'a> ChangeOptions<'a> {
             None if self.release_options.is_dry_run => local_dry_run_result(self.release_options).map(Some),
             released => Ok(released),
         }
+    }
+
+    /// In a namespace with a parent or a child, prints the server's warnings before the change is made. They name the
+    /// namespaces that receive it.
+    pub(super) async fn warn_before_change(
+        self,
+        context: &mut Context,
+        name: &ConfigName,
+        change: ConfigChange<'_>,
+    ) -> Result<(), Failure> {
+        let namespace = &name.place.namespace;
+        if self.release_options.is_dry_run || !inheritance::is_linked(&mut context.client, namespace).await? {
+            return Ok(());
+        }
+        let dry_run = self.release_options.dry_run();
+        let checked = context
+            .client
+            .publish_release(namespace, &[change], self.message, &dry_run)
+            .await?;
+        checked
+            .iter()
+            .flat_map(|released| &released.warnings)
+            .for_each(warn);
+        Ok(())
     }
 
     /// Returns the result line for the user, such as `published NAME` or `would delete NAME`.
@@ -149,7 +175,7 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
         .as_deref()
         .filter(|name| !name.is_empty() && !known_types.contains(name))
     {
-        crate::output::warn(format_args!(
+        warn(format_args!(
             "unknown type {unknown} is stored as text; known types: {}",
             known_types.join(", ")
         ));
@@ -189,10 +215,23 @@ pub(super) async fn remove(
     mut context: Context,
     name: &ConfigName,
     options: ChangeOptions<'_>,
+    yes: bool,
 ) -> CommandResult {
     let existing = get_existing_config(&mut context, name).await?;
-    options.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &existing.md5);
+    options.warn_before_change(&mut context, name, change).await?;
+    match inheritance::config_of_ancestor(&mut context.client, config_key(name)).await? {
+        Some(inherited) => {
+            let description = describe_end_of_override(name, &existing, &inherited);
+            if options.release_options.is_immediate() {
+                context.confirm_on_terminal(&description, yes)?;
+            } else {
+                print_error(description.trim_end());
+                options.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
+            }
+        }
+        None => options.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?,
+    }
     let has_default_options = *options.release_options == ReleaseOptions::default();
     let released = if has_default_options && options.message.is_empty() {
         None
@@ -213,6 +252,20 @@ pub(super) async fn remove(
         options.outcome_message(name, ConfigOperation::Delete, &released),
         &released,
     ))
+}
+
+/// Shows what applications get after an override is deleted.
+fn describe_end_of_override(name: &ConfigName, own: &Config, inherited: &InheritedConfig) -> String {
+    let effect = match &inherited.content {
+        None => ", which uses secrets; its content is shown only to users who may read it there".to_owned(),
+        Some(content) if *content == own.content => ", which has the same content".to_owned(),
+        Some(content) => format!(":\n{}", escape_lines(&unified_diff(&own.content, content))),
+    };
+    format!(
+        "delete {}; applications then get the config of namespace {}{effect}",
+        full_name(name),
+        inherited.source
+    )
 }
 
 /// Publishes the content, unless it is already current. Retries on a concurrent publish, because the request must
@@ -299,7 +352,6 @@ pub(super) async fn try_put(
     if reference::is_in(new.content.as_bytes()) && !reference::is_in(current.content.as_bytes()) {
         context.client.require_secret_support().await?;
     }
-    options.confirm_if_protected(context, &format!("{}{diff}", full_name(name)))?;
     let config = NewConfig {
         content: new.content,
         attributes: &attributes,
@@ -314,6 +366,9 @@ pub(super) async fn try_put(
     if is_dry_run {
         return dry_run(context, name, config, options, diff.trim_end()).await;
     }
+    let change = ConfigChange::publish(&name.place.group, &name.data_id, config);
+    options.warn_before_change(context, name, change).await?;
+    options.confirm_if_protected(context, &format!("{}{diff}", full_name(name)))?;
     let released = options.publish(context, name, config).await?;
     let message = options.outcome_message(name, ConfigOperation::Publish, &released);
     Ok(release_report::release_output(context, message, &released))

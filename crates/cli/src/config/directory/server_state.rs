@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use crate::inheritance::warn_if_child;
 use crate::{Context, Failure};
 use client::ListedConfig;
 use domain::ai::agent::{AGENT_CARD_GROUP, AGENT_SUMMARY_GROUP};
@@ -29,6 +30,7 @@ impl ServerState {
         namespace: &str,
     ) -> Result<ServerState, Failure> {
         let client = &mut context.client;
+        warn_if_child(client, namespace).await?;
         // IMPORTANT: the revisions are read first. In the other order, a directory could record or adopt the revision of
         // a concurrent change that it has not seen.
         let tracking = match client.config_revisions(namespace).await? {

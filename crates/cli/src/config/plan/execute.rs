@@ -88,10 +88,16 @@ pub(super) async fn execute_plan(
     ensure_none_rejected(&plan.forbidden_changes(&mut context, namespace, options).await?)?;
     // Validate with a server-side dry run first. This is unnecessary if the real publish is a single request with no
     // confirmation prompt or other write before it.
-    if is_new_namespace || !options.yes || plan.batch_count() > 1 {
+    let is_linked = crate::inheritance::is_linked(&mut context.client, namespace).await?;
+    if is_new_namespace || is_linked || !options.yes || plan.batch_count() > 1 {
         let dry_run = release_options.dry_run();
-        plan.publish_in_batches(&mut context, namespace, options.message, &dry_run)
+        let checked = plan
+            .publish_in_batches(&mut context, namespace, options.message, &dry_run)
             .await?;
+        // The warnings name the overrides, and the namespaces that receive the changes.
+        if let Some(checked) = checked.filter(|_| is_linked) {
+            checked.warnings.iter().for_each(crate::output::warn);
+        }
     }
     context.confirm_changes(&report.text, options.yes)?;
     if is_new_namespace {
