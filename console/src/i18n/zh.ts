@@ -5,6 +5,7 @@ import { changes } from './zh/releasesAndWebhooks.ts';
 import { cluster } from './zh/administration.ts';
 import { company } from './zh/externalLogin.ts';
 import { configs } from './zh/configs.ts';
+import { inheritance } from './zh/inheritance.ts';
 import { migration } from './zh/migration.ts';
 import { namespaces } from './zh/namespaces.ts';
 import { pages } from './zh/paletteAndSummaries.ts';
@@ -22,6 +23,7 @@ export const zh: Record<string, string> = {
   ...cluster,
   ...company,
   ...configs,
+  ...inheritance,
   ...migration,
   ...namespaces,
   ...pages,

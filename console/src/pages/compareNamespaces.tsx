@@ -139,6 +139,9 @@ function Compared({ stages }: { stages: string[] }) {
     { name: 'differs', text: t('Different'), count: counts?.differing },
     { name: 'missing', text: t('Missing'), count: counts?.missing },
     { name: 'same', text: t('Identical'), count: counts?.same },
+    ...(counts?.inherited || state === 'inherited'
+      ? [{ name: 'inherited', text: t('Inherited'), count: counts?.inherited }]
+      : []),
     ...(counts?.unknown || state === 'unknown'
       ? [{ name: 'unknown', text: t('No access'), count: counts?.unknown }]
       : []),
@@ -207,12 +210,12 @@ function Compared({ stages }: { stages: string[] }) {
       </div>
       <Loaded
         query={query}
-        empty={({ configs, same, unknown }) =>
+        empty={({ configs, same, inherited = 0, unknown }) =>
           configs.totalCount === 0 &&
-          (state === 'unequal' && same > 0 && !unknown ? (
+          (state === 'unequal' && same + inherited > 0 && !unknown ? (
             <Empty
               title={t('No differences')}
-              about={`${t('{{count}} configs are identical in all selected namespaces.', { count: same })} ${hasMarkedKeys ? aboutMarkedKeys : ''}`}
+              about={`${t('{{count}} configs are identical in all selected namespaces.', { count: same + inherited })} ${hasMarkedKeys ? aboutMarkedKeys : ''}`}
             />
           ) : (
             <Empty title={t('No matching configs')} about={t('Try another filter, or select other namespaces.')} />

@@ -7,6 +7,7 @@ import type { Config, ConfigName, GrayVersion } from '../api/configTypes';
 import { configPath, inNamespace } from '../lib/navigation/paths';
 import { type ConfigRights, grayVersionsOf } from '../lib/configs/publishedVersions';
 import { changeOf } from '../lib/configs/releases';
+import type { Inheritance } from '../lib/namespaces/inheritance';
 import { useRefresh } from '../session';
 import { ConnectionExamples } from '../ui/connectionExamples';
 import { Empty, Loaded } from '../ui/queryStates';
@@ -16,6 +17,7 @@ import { Time } from '../ui/timestamp';
 import { Release } from '../ui/release';
 import { Content } from './config/contentEditor';
 import { History } from './config/history';
+import { InheritanceNotes } from './config/inheritance';
 import { OpenProposals } from './config/openProposals';
 import { useFollowsChanges, usePublished } from './config/publishedState';
 import { Listeners } from './config/listeners';
@@ -28,6 +30,7 @@ export interface Published {
   /** Whether this user may change them. */
   canWrite: boolean;
   rights: ConfigRights;
+  inheritance: Inheritance;
 }
 
 export function ConfigPage() {
@@ -54,7 +57,7 @@ export function ConfigPage() {
       >
         {query.data?.config && query.data.canWrite && (
           <button type="button" className="button danger no-phone" onClick={() => setDeleting(true)}>
-            {t('Delete…')}
+            {query.data.inheritance.inherited ? t('End override…') : t('Delete…')}
           </button>
         )}
       </PageHeader>
@@ -69,6 +72,7 @@ export function ConfigPage() {
       />
       <UnknownNamespace id={namespaceId} pathIn={other => configPath({ ...name, namespaceId: other })} />
       <OpenProposals name={name} />
+      {query.data && <InheritanceNotes name={name} inheritance={query.data.inheritance} />}
       <Loaded query={query}>
         {published => {
           if (tab === 'history') return <History name={name} published={published} />;
@@ -84,7 +88,7 @@ export function ConfigPage() {
 
 function Delete({
   name,
-  published: { config, grayVersions, rights },
+  published: { config, grayVersions, rights, inheritance },
   onClose,
 }: {
   name: ConfigName;
@@ -94,6 +98,7 @@ function Delete({
   const { t } = useTranslation();
   const go = useNavigate();
   const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
+  const isOverride = Boolean(inheritance.inherited);
   // Its gray versions are deleted too, because they could not be found later.
   const changes = [config, ...grayVersions].filter(one => one !== null).map(one => changeOf(name, one, null));
   const refresh = useRefresh();
@@ -110,8 +115,10 @@ function Delete({
   };
   return (
     <Release
-      title={t('Delete {{name}} in {{place}}?', facts)}
-      action={t('Delete {{name}}', facts)}
+      title={
+        isOverride ? t('End the override of {{name}} in {{place}}?', facts) : t('Delete {{name}} in {{place}}?', facts)
+      }
+      action={isOverride ? t('End override') : t('Delete {{name}}', facts)}
       danger
       changes={changes}
       isReady={changes.length > 0}
@@ -119,10 +126,14 @@ function Delete({
       allowed={rights}
       reason={t('Delete {{name}}', facts)}
       done={t('Deleted {{name}} in {{place}}.', facts)}
-      onDone={({ isProposed }) => !isProposed && go(`${configPath(name)}/history`)}
+      onDone={({ isProposed }) => !isProposed && !isOverride && go(`${configPath(name)}/history`)}
       onClose={onClose}
     >
-      <p className="second">{t('Clients can no longer fetch this config. You can restore it from its history.')}</p>
+      <p className="second">
+        {isOverride
+          ? t('Clients get the inherited config again. You can restore the override from its history.')
+          : t('Clients can no longer fetch this config. You can restore it from its history.')}
+      </p>
       {hasNewGray && (
         <p className="warn" role="alert">
           {t('Nothing was deleted because a gray release has started in the meantime. Deleting the config ends it.')}

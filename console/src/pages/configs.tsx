@@ -27,6 +27,7 @@ import { ConfigFilters } from './configs/filters';
 import { Clone } from './configs/clone';
 import { Import } from './configs/zipImport';
 import { FROM_FILE, FromNacos } from './import/importLink';
+import { InheritedConfigs } from './inheritance/configList';
 import { SearchAllNamespaces } from '../ui/namespaceSelector';
 
 const SIZE = 50;
@@ -288,6 +289,9 @@ export function Configs() {
           </>
         )}
       </Loaded>
+      {!params.content && !params.tag && !params.type && (
+        <InheritedConfigs namespaceId={params.namespaceId} groupName={params.groupName} name={params.name} />
+      )}
       {exportDialog}
       {asked === 'new' && <NewConfig onClose={() => setAsked(null)} />}
       {asked === 'import' && <Import onClose={() => setAsked(null)} />}

@@ -5,6 +5,7 @@ import { Link, useParams } from 'react-router';
 import { type Page, ApiError, get, getAll } from '../api/requests';
 import type { Instance } from '../api/serviceTypes';
 import { joinList } from '../lib/common/punctuation';
+import { useInheritedService } from '../lib/namespaces/inheritance';
 import { withPort } from '../lib/services/addressFormat';
 import {
   type ServiceName,
@@ -27,7 +28,7 @@ import { HealthBar } from '../ui/healthBar';
 import { PageHeader, Tabs } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { sizeOf, useFilters } from '../ui/urlFilters';
-import { NamespaceName, UnknownNamespace, WriteTarget } from '../ui/namespaceLabels';
+import { NamespaceName, UnknownNamespace, WriteTarget, useNamespaceName } from '../ui/namespaceLabels';
 import { InstanceStatus } from '../ui/instanceStatus';
 import { StatusFilter } from '../ui/statusFilter';
 import { OfflineDurationField, secondsOf } from '../ui/offlineDuration';
@@ -143,14 +144,7 @@ export function ServicePage() {
       {tab === 'subscribers' && <Subscribers service={service} />}
       {tab === 'settings' && <ServiceSettings service={service} instances={all} canWrite={canWrite} />}
       {tab === '' && (
-        <Loaded
-          query={instances}
-          empty={found =>
-            found.totalCount === 0 && (
-              <Empty title={t('No instances')} about={t('Callers of this service get an empty list.')} />
-            )
-          }
-        >
+        <Loaded query={instances} empty={found => found.totalCount === 0 && <NoInstances service={service} />}>
           {() => <Instances service={service} all={all} isProtected={isProtected} />}
         </Loaded>
       )}
@@ -503,6 +497,34 @@ function EditInstance({
   );
 }
 
+function NoInstances({ service }: { service: ServiceName }) {
+  const { t } = useTranslation();
+  const placeOf = useNamespaceName();
+  const rights = useRights();
+  const inherited = useInheritedService(service);
+  if (!inherited) return <Empty title={t('No instances')} about={t('Callers of this service get an empty list.')} />;
+
+  const { source, groupName, name, healthy, instances } = inherited;
+  return (
+    <Empty
+      title={t('Inherited from {{source}}', { source: placeOf(source) })}
+      about={t(
+        '{{healthy}} of {{all}} instances are available there. An instance in this namespace would replace them.',
+        {
+          healthy,
+          all: instances,
+        },
+      )}
+    >
+      {rights.one('r', 'naming', source, groupName, name) && (
+        <Link className="button" to={servicePath(source, groupName, name)}>
+          {t('Open in {{id}}', { id: placeOf(source) })}
+        </Link>
+      )}
+    </Empty>
+  );
+}
+
 function Subscribers({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const [filter] = useFilters();
@@ -535,9 +557,14 @@ function Subscribers({ service }: { service: ServiceName }) {
             <Columns names={[t('Client'), t('Application'), ['SDK', 'no-phone']]} />
             <tbody>
               {found.pageItems.map(one => (
-                <tr key={withPort(one)}>
+                <tr key={`${one.namespaceId} ${withPort(one)}`}>
                   <th scope="row" className="mono">
                     <BreakableText text={withPort(one)} />
+                    {one.namespaceId !== service.namespaceId && (
+                      <span className="under">
+                        <NamespaceName id={one.namespaceId} />
+                      </span>
+                    )}
                   </th>
                   <td>{one.appName === 'unknown' ? '–' : one.appName || '–'}</td>
                   <td className="no-phone second">{one.agent}</td>

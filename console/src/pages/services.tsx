@@ -19,6 +19,7 @@ import { formText } from '../lib/common/formValues';
 import { lostNamed } from '../lib/services/lostServiceFilter';
 import { useStatusDetails } from '../lib/services/statusDetails';
 import { servicePath } from '../lib/navigation/paths';
+import { InheritedServices } from './inheritance/serviceList';
 import type { Found } from './overview/lostServices';
 import { LostList } from './service/lostService';
 import { SearchAllNamespaces } from '../ui/namespaceSelector';
@@ -192,6 +193,7 @@ export function Services() {
           </>
         )}
       </Loaded>
+      {!troubled && !params.instance && <InheritedServices namespaceId={params.namespaceId} name={params.name} />}
       {asks && <NewService onClose={() => setAsks(false)} />}
     </>
   );

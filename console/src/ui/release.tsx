@@ -9,6 +9,7 @@ import { ApiError } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { messageOf, sentence } from '../lib/common/numberAndTimeFormat';
 import { partsOf } from '../lib/common/dateInput';
+import { useLinks } from '../lib/namespaces/inheritance';
 import { configPath } from '../lib/navigation/paths';
 import { type ConfigRights, grayKeyFor } from '../lib/configs/publishedVersions';
 import { referencedNames } from '../lib/secrets/references';
@@ -388,7 +389,10 @@ function usePlan<Answer>({
   // Only the server knows whether it refuses content with a syntax error or with references to secrets.
   const mayBeRefused =
     Boolean(syntax.data?.some(Boolean)) || changes.some(one => referencedNames(one.after?.content ?? '').length > 0);
-  const needsLook = isReady && (round > 0 || !(allowed || atOnce) || (!atOnce && mayBeRefused));
+  // The server's warnings name the overrides, and the namespaces that receive a change.
+  const { isLinked } = useLinks();
+  const mayBeShared = [...new Set(changes.map(one => one.namespaceId))].some(isLinked);
+  const needsLook = isReady && (round > 0 || !(allowed || atOnce) || (!atOnce && (mayBeRefused || mayBeShared)));
   const outlook = useQuery({
     ...once,
     queryKey: ['outlook', key],

@@ -19,6 +19,7 @@ export const ACTION_LABELS: Record<string, string> = {
   'secret.export': say('Secret exported'),
   'namespace.create': say('Namespace created'),
   'namespace.update': say('Namespace changed'),
+  'namespace.link': say('Parent changed'),
   'namespace.delete': say('Namespace deleted'),
   'service.create': say('Service created'),
   'service.update': say('Service changed'),
@@ -182,6 +183,9 @@ function grayVersionText(name: string): NoteText {
     : [say('gray version {{name}}'), { name }];
 }
 
+const withServices = ({ services }: { services: boolean }): NoteText[] =>
+  services ? [[say('with services'), {}]] : [];
+
 /** Omits what the label of the action already says. */
 function textsOfNote(note: Note, subject: Subject, formatTime: (ms: number) => string): NoteText[] {
   switch (note.type) {
@@ -229,6 +233,10 @@ function textsOfNote(note: Note, subject: Subject, formatTime: (ms: number) => s
     }
     case 'quota':
       return [[say('at most {{count}} configs'), { count: note.configs }]];
+    case 'previousParent':
+      return [[say('before: {{parent}}'), { parent: note.parent }], ...withServices(note)];
+    case 'parent':
+      return [[say('now: {{parent}}'), { parent: note.parent }], ...withServices(note)];
     case 'colour':
       return [[COLOURS[note.colour], {}]];
     case 'environmentKeys':

@@ -49,7 +49,9 @@ export function canPromote(
   rights: Rights,
 ): boolean {
   const source = cells[stages.indexOf(from)];
-  return !!source && source.md5 !== cells[stages.indexOf(to)]?.md5 && rights.one('r', 'config', to, groupName, dataId);
+  // A promotion copies only the configs that the source stores itself.
+  if (!source || source.inheritedFrom) return false;
+  return source.md5 !== cells[stages.indexOf(to)]?.md5 && rights.one('r', 'config', to, groupName, dataId);
 }
 
 const key = (cluster: string): string => `differing keys:${cluster}`;

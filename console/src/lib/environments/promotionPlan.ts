@@ -8,7 +8,7 @@ export type PlanRequest = Omit<Schemas['PromotionRequest'], 'cursor'>;
 
 export type PlanItem = Schemas['PromotionItem'];
 
-export type Plan = Pick<Schemas['PromotionPlan'], 'items' | 'environmentKeys'>;
+export type Plan = Pick<Schemas['PromotionPlan'], 'items' | 'environmentKeys' | 'warnings'>;
 
 /** Maximum number of configs that one request names. */
 const BATCH_SIZE = 1_000;
@@ -30,6 +30,7 @@ export async function fetchPlan(
 ): Promise<Plan> {
   const items: PlanItem[] = [];
   const environmentKeys = new Set<string>();
+  const warnings = new Set<string>();
   for (const batch of batchesOf(request)) {
     let cursor: string | undefined;
     do {
@@ -37,11 +38,12 @@ export async function fetchPlan(
       const page = await postJson('v3/console/rnacos/configs/promotion', {}, { ...batch, cursor });
       items.push(...page.items);
       for (const key of page.environmentKeys) environmentKeys.add(key);
+      for (const warning of page.warnings ?? []) warnings.add(warning);
       onProgress?.(items.length, request.configs?.length ?? page.total);
       cursor = page.nextCursor ?? undefined;
     } while (cursor);
   }
-  return { items, environmentKeys: [...environmentKeys] };
+  return { items, environmentKeys: [...environmentKeys], warnings: [...warnings] };
 }
 
 /** The name of a config in the target. It is unique within a plan. */

@@ -6,7 +6,7 @@ import { joinList, punct } from '../../lib/common/punctuation';
 import { useNamespaces } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
-import { NamespaceOptions, Resource } from '../../ui/namespaceLabels';
+import { NamespaceOptions, Resource, useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { useFilters } from '../../ui/urlFilters';
 import { formText } from '../../lib/common/formValues';
@@ -135,10 +135,40 @@ export function EffectivePermissions() {
                   </tbody>
                 </table>
               )}
+              {found.inherited && <Inherited access={found.inherited} />}
             </>
           )}
         </Loaded>
       )}
+    </>
+  );
+}
+
+/** A link needs no permission in the parent, so the permissions above do not show this access. */
+function Inherited({ access }: { access: NonNullable<Schemas['EffectivePermissions']['inherited']> }) {
+  const { t } = useTranslation();
+  const placeOf = useNamespaceName();
+  const names = (ids: string[]): string => joinList(ids.map(placeOf)) || '–';
+  return (
+    <>
+      <div className="section">
+        <h2>{t('Access through parent namespaces')}</h2>
+        <p>
+          {t('Read permission for a name in a child includes what it inherits under that name, except for secrets.')}
+        </p>
+      </div>
+      <table>
+        <Columns names={[t('Namespace'), t('Configs from'), t('Services from')]} />
+        <tbody>
+          {access.map(({ namespaceId, configsFrom, servicesFrom }) => (
+            <tr key={namespaceId}>
+              <th scope="row">{placeOf(namespaceId)}</th>
+              <td>{names(configsFrom)}</td>
+              <td>{names(servicesFrom)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
     </>
   );
 }

@@ -7,6 +7,7 @@ import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { punct } from '../../lib/common/punctuation';
 import { type PlanItem, fetchPlan, isHeldBack } from '../../lib/environments/promotionPlan';
+import { fetchInheritance } from '../../lib/namespaces/inheritance';
 import { withReturnsMarked } from '../../lib/text/invisibleChars';
 import { type Keys, formatOf } from '../../lib/environments/keyValueParsing';
 import { lazyComponent } from '../../lib/browser/lazyImport';
@@ -79,14 +80,17 @@ function Content({ row: { groupName, dataId, cells }, namespaceId }: { row: Row;
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['compared content', namespaceId, groupName, dataId, cells.map(one => one?.md5)],
-    queryFn: () => get('v3/console/cs/config', { namespaceId, groupName, dataId }),
+    queryFn: async () => {
+      const name = { namespaceId, groupName, dataId };
+      return (await get('v3/console/cs/config', name)) ?? (await fetchInheritance(name)).inherited;
+    },
   });
   return (
     <Loaded query={query}>
       {config => (
         <InView>
           <Editor
-            key={config?.md5}
+            key={config?.content}
             text={config?.content ?? ''}
             type={formatOf(config?.type ?? null, dataId)}
             label={t('Content of {{name}}', { name: dataId })}

@@ -8,7 +8,7 @@ import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { type Row, canPromote, nameOf } from '../../lib/environments/comparison';
 import { useRights } from '../../session';
-import { NamespaceName } from '../../ui/namespaceLabels';
+import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
 import { Time } from '../../ui/timestamp';
 import { useFilters } from '../../ui/urlFilters';
 import { ExpandedRow } from './expandedRow';
@@ -83,6 +83,7 @@ function OneConfig({
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const rights = useRights();
+  const placeOf = useNamespaceName();
   const name = nameOf(row);
   const isShown = filter('show') === name;
   const texts = [...new Set(row.cells.flatMap(one => (one ? [one.md5] : [])))];
@@ -135,7 +136,12 @@ function OneConfig({
                       : t('Differs from all other namespaces')
                   }
                 >
-                  {differs && <Letter number={texts.indexOf(cell.md5)} />} <Time ms={cell.modifiedMs} />
+                  {differs && <Letter number={texts.indexOf(cell.md5)} />}{' '}
+                  {cell.inheritedFrom ? (
+                    t('inherited from {{source}}', { source: placeOf(cell.inheritedFrom) })
+                  ) : (
+                    <Time ms={cell.modifiedMs} />
+                  )}
                 </Link>
               ) : rights.one('r', 'config', stages[at]!, row.groupName, row.dataId) ? (
                 <span className="warn">{t('missing')}</span>

@@ -16,6 +16,7 @@ import {
 } from '../../lib/configs/drafts';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { resolveConflicts } from '../../lib/text/threeWayMerge';
+import { OVERRIDE } from '../../lib/namespaces/inheritance';
 import { FOUND, configPath } from '../../lib/navigation/paths';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import { audienceOf, listenersOf } from '../../lib/configs/publishedVersions';
@@ -31,6 +32,7 @@ import { FIRST_PERCENT, useFirstStep } from '../../ui/release/firstGrayStep';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
 import { DeletedConfigNotice, EndedGrayNotice, FieldConflicts } from './draftNotices';
+import { InheritedContent } from './inheritance';
 import { MissingConfig } from './missingConfig';
 import { PublishedNotice } from './deliveryStatus';
 import { type Checked, useChecked } from './syntaxCheck';
@@ -49,7 +51,9 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const { t } = useTranslation();
   const { user } = useSession();
   const [params] = useSearchParams();
+  const { state: opened } = useLocation() as { state: unknown };
   const { config, grayVersions, canWrite } = published;
+  const { inherited } = published.inheritance;
   const stableName: DraftName = { ...name, user, gray: STABLE };
   const running = grayVersions.map(one => one.grayName);
   const endedDrafts = endedGrayDrafts(stableName, running);
@@ -63,7 +67,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   /** A user with read-only access can propose a change. */
   const [proposes, setProposes] = useState(hadDraft);
   /** Whether the editor is shown even without a config: for a new one, or for the draft of a deleted one. */
-  const [isOpen, setIsOpen] = useState(params.has('type') || hadDraft);
+  const [isOpen, setIsOpen] = useState(params.has('type') || hadDraft || opened === OVERRIDE);
   /** Incremented to empty the editor. */
   const [generation, setGeneration] = useState(0);
   const exists = config !== null || running.length > 0;
@@ -77,8 +81,11 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
     select(started);
     setStarted(null);
   }
-  if (!exists && !(isOpen && canEdit))
-    return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsOpen(true)} />;
+  if (!exists && !(isOpen && canEdit)) {
+    const open = (): void => setIsOpen(true);
+    if (inherited) return <InheritedContent name={name} config={inherited} onOverride={canWrite ? open : undefined} />;
+    return <MissingConfig name={name} canWrite={canWrite} onWrite={open} />;
+  }
 
   const leaveRemovedVersion = (): void => {
     setHasLeftGray(selected !== STABLE);
@@ -122,6 +129,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
           grayName={selected}
           addition={!choice && addition}
           onRemoved={leaveRemovedVersion}
+          onDiscarded={() => setIsOpen(exists || !inherited)}
         />
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
@@ -229,9 +237,10 @@ interface DraftProps {
   addition: React.ReactNode;
   /** The version no longer exists, and has no draft. */
   onRemoved: () => void;
+  onDiscarded: () => void;
 }
 
-function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
+function Draft({ name, published, grayName, addition, onRemoved, onDiscarded }: DraftProps) {
   const { t } = useTranslation();
   const [params] = useSearchParams();
   const { user } = useSession();
@@ -241,7 +250,16 @@ function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
   const isGrayEnded = grayName !== STABLE && !gray;
   const source = isGrayEnded ? null : (gray ?? config);
   const draftName: DraftName = { ...name, user, gray: grayName };
-  const defaults = { type: params.get('type') ?? 'text', why: '', description: '', tags: '', application: '' };
+  const { inherited, receivers } = published.inheritance;
+  /** An override replaces the whole inherited config, so it starts from that. */
+  const overridden = config === null && grayName === STABLE ? inherited : null;
+  const defaults = {
+    type: overridden?.type ?? params.get('type') ?? 'text',
+    why: '',
+    description: '',
+    tags: '',
+    application: '',
+  };
   const writing = useDraftState(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
@@ -253,6 +271,7 @@ function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
       application: config?.appName ?? '',
     },
     defaults,
+    overridden?.content ?? undefined,
   );
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
@@ -290,7 +309,8 @@ function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
   const goOn = (): void => {
     const isChanged = writing.now() !== original || writing.isChanged;
     if (!shows && !isNew && isChanged) setReview(true);
-    else if (needsOthers) void publishing.ask();
+    // The dialog names the namespaces that receive the config, and shows how an override differs.
+    else if (needsOthers || overridden || receivers.length > 0) void publishing.ask();
     else void publishing.publish();
   };
 
@@ -414,6 +434,7 @@ function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
                     publishing.forget();
                     writing.discard();
                     setReview(false);
+                    onDiscarded();
                   }}
                 >
                   {t('Discard draft')}

@@ -82,8 +82,17 @@ export interface DraftState {
   discard: () => void;
 }
 
-/** `published`: the fields of the published version, if there is one. `defaults`: those of a new config. */
-export function useDraftState(name: DraftName, source: Base, published: Fields | null, defaults: Fields): DraftState {
+/**
+ * `published`: the fields of the published version, if there is one. `defaults`: those of a new config. `initialText`: the
+ * content that a new draft starts with.
+ */
+export function useDraftState(
+  name: DraftName,
+  source: Base,
+  published: Fields | null,
+  defaults: Fields,
+  initialText = source.text,
+): DraftState {
   const [begun] = useState(() => {
     const draft = loadDraft(name);
     // Another tab may have published this very content.
@@ -92,7 +101,7 @@ export function useDraftState(name: DraftName, source: Base, published: Fields |
     return isOld ? null : draft;
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
-  const [text, show] = useState(() => begun?.text ?? normalizeLineEndings(source.text));
+  const [text, show] = useState(() => begun?.text ?? normalizeLineEndings(initialText));
   /** The latest `text`, for asynchronous work that started before an edit. */
   const last = useRef(text);
   const setText = (text: string): void => {

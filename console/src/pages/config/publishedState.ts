@@ -4,20 +4,27 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { fetchConfigRights, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import { fetchInheritance } from '../../lib/namespaces/inheritance';
 import type { Published } from '../config';
+
+/** The history of a namespace does not show the changes in its parent, so an inherited config is polled, ms. */
+const INHERITED_POLL_MS = 10_000;
+
+const isInherited = (published?: Published): boolean => Boolean(published?.inheritance.inherited && !published.config);
 
 export const usePublished = (name: ConfigName, refetchInterval: number | false = false) =>
   useQuery({
     queryKey: ['config', name],
     queryFn: async (): Promise<Published> => {
-      const [config, grayVersions, rights] = await Promise.all([
+      const [config, grayVersions, rights, inheritance] = await Promise.all([
         get('v3/console/cs/config', { ...name }),
         grayVersionsOf(name),
         fetchConfigRights(name),
+        fetchInheritance(name),
       ]);
-      return { config, grayVersions, canWrite: rights.write, rights };
+      return { config, grayVersions, canWrite: rights.write, rights, inheritance };
     },
-    refetchInterval,
+    refetchInterval: ({ state }) => refetchInterval || (isInherited(state.data) && INHERITED_POLL_MS),
     // The content may be large. `useFollowsChanges` reads it again when it has changed.
     refetchOnWindowFocus: false,
   });

@@ -36,8 +36,9 @@ export function Delete({
   const go = useNavigate();
   const [isEmergency, setIsEmergency] = useState(false);
   const namespaceId = namespace.namespace;
+  const namespaceName = useNamespaceName();
   // The namespace is no longer listed when the notice is shown.
-  const [name] = useState(useNamespaceName()(namespaceId));
+  const [name] = useState(namespaceName(namespaceId));
   const query = useQuery({
     queryKey: ['held', namespaceId],
     gcTime: 0,
@@ -106,6 +107,13 @@ export function Delete({
         return notify({ text: t('Deleted {{name}}.', { name }) });
       }}
     >
+      {namespace.link && (
+        <p className="warn">
+          {t('This ends the link to {{parent}}, so applications lose what they inherit.', {
+            parent: namespaceName(namespace.link.parent),
+          })}
+        </p>
+      )}
       <Loaded
         query={query}
         empty={({ services, configs, secrets, entries }) =>

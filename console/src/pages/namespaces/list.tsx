@@ -37,6 +37,9 @@ export function List() {
     const name = namespaceName(id);
     const { rules, syntax } = settingsIn(settings.data, id);
     const [ruled, checked] = settings.data ? [rulesInShort(rules), syntaxInShort(syntax)] : ['', ''];
+    const { link } = namespace;
+    const parentName = link ? namespaceName(link.parent) : t('No parent');
+    const parent = link?.services ? t('{{name}}, with services', { name: parentName }) : parentName;
     const setting = (what: Asked, text: string, label: string) =>
       isAdministrator && text ? (
         <button
@@ -66,6 +69,9 @@ export function List() {
           )}
         </th>
         <td className="wide-only second clip">{namespace.namespaceDesc}</td>
+        <td className={link ? 'no-phone' : 'no-phone quiet'}>
+          {id !== 'public' && setting('parent', parent, t('Parent of {{name}}', { name }))}
+        </td>
         <td className={rules.length > 0 ? undefined : 'quiet'}>
           {setting('approvals', ruled, t('Approval rules for {{name}}', { name }))}
         </td>
@@ -130,6 +136,7 @@ export function List() {
               names={[
                 t('Name'),
                 [t('Description'), 'wide-only'],
+                [t('Parent'), 'no-phone'],
                 t('Approval rule'),
                 [t('Syntax check'), 'no-phone'],
                 [t('Configs'), 'n'],

@@ -29,6 +29,7 @@ import { useTitleOf } from '../../ui/proposalLabels';
 import { Exemptions } from './approvalExemptions';
 import { TooFewApproversHelp } from './approvalRulesDialog';
 import { type Asked, Dialogs } from './dialogs';
+import { ParentSummary } from './parent';
 import { ResourceCounts } from './resourceCounts';
 import { Approvers, Consequences, RuleList, canSkipApprovalIn, useRulesPreview } from './approvalRulesSummary';
 import { useModes } from './syntaxCheckSettings';
@@ -93,6 +94,9 @@ function One({ namespace }: { namespace: Namespace }) {
         <p className="second">
           {t('Namespace ID')} <code>{id}</code>
         </p>
+      </Part>
+      <Part title={t('Parent')} action={id !== 'public' && button('parent', t('Change parent…'))}>
+        <ParentSummary namespace={namespace} />
       </Part>
       <Loaded query={query}>
         {() => (

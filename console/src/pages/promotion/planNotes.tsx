@@ -2,13 +2,15 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
+import { localizeMessage } from '../../i18n/serverMessages';
+import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { joinList } from '../../lib/common/punctuation';
 import { type Plan, type PlanItem, isHeldBack, targetNameOf } from '../../lib/environments/promotionPlan';
 import { namespacePath } from '../../lib/namespaces/settings';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { KeyList } from './keyList';
 
-export function PlanNotes({ plan: { items, environmentKeys }, to }: { plan: Plan; to: string }) {
+export function PlanNotes({ plan: { items, environmentKeys, warnings }, to }: { plan: Plan; to: string }) {
   const { t } = useTranslation();
   const facts = { to: useNamespaceName()(to) };
   const published = items.filter(item => item.change && !isHeldBack(item));
@@ -26,6 +28,11 @@ export function PlanNotes({ plan: { items, environmentKeys }, to }: { plan: Plan
     });
   return (
     <>
+      {warnings?.map(warning => (
+        <p key={warning} className="warn">
+          {sentence(localizeMessage(warning))}
+        </p>
+      ))}
       {overwrites && !keepsValues && (
         <p className="second">
           {t(

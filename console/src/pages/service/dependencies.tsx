@@ -7,10 +7,11 @@ import type { Instance } from '../../api/serviceTypes';
 import { withPort } from '../../lib/services/addressFormat';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { type Callers, type Dependencies, callerName, useDependencies } from '../../lib/services/dependencies';
+import { useInheritedService } from '../../lib/namespaces/inheritance';
 import { configPath, servicePath } from '../../lib/navigation/paths';
 import { joinList, punct } from '../../lib/common/punctuation';
 import { Loaded } from '../../ui/queryStates';
-import { NamespaceName } from '../../ui/namespaceLabels';
+import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
 import { HealthBar } from '../../ui/healthBar';
 import { InstanceStatus } from '../../ui/instanceStatus';
 import { UnreachableNodes } from '../clients/unreachableNodes';
@@ -37,7 +38,7 @@ export function ServiceDependencies({ service, instances }: { service: ServiceNa
             </section>
             <section className="middle">
               <h2>{service.serviceName}</h2>
-              <Own instances={instances} />
+              <Own service={service} instances={instances} />
               <Configs all={found.configs} />
             </section>
             <section>
@@ -84,6 +85,11 @@ function Caller({ one }: { one: Callers }) {
         <strong>{name}</strong>
       )}{' '}
       <span className="quiet">{t('{{count}} clients', { count: one.count })}</span>
+      {one.namespaceId && (
+        <span className="under">
+          <NamespaceName id={one.namespaceId} />
+        </span>
+      )}
       {one.addresses[0] !== name && (
         <span className="under mono">{joinList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>
       )}
@@ -104,13 +110,15 @@ function Caller({ one }: { one: Callers }) {
   );
 }
 
-function Own({ instances }: { instances: Instance[] }) {
+function Own({ service, instances }: { service: ServiceName; instances: Instance[] }) {
   const { t } = useTranslation();
+  const inherited = useInheritedService(service);
   const [fine, bad, out] = [
     instances.filter(one => one.enabled && one.healthy),
     instances.filter(one => one.enabled && !one.healthy),
     instances.filter(one => !one.enabled),
   ];
+  if (instances.length === 0 && inherited) return <Source id={inherited.source} />;
   if (instances.length === 0) return <p className="bad">{t('No instances. Callers get an empty list.')}</p>;
   const told = t('{{some}} of {{all}} instances receive traffic.', { some: fine.length, all: instances.length });
   return (
@@ -133,6 +141,11 @@ function Own({ instances }: { instances: Instance[] }) {
       </ul>
     </>
   );
+}
+
+function Source({ id }: { id: string }) {
+  const { t } = useTranslation();
+  return <span className="under">{t('Inherited from {{source}}', { source: useNamespaceName()(id) })}</span>;
 }
 
 function Configs({ all }: { all: ConfigName[] }) {
@@ -178,6 +191,7 @@ function Calls({ found }: { found: Dependencies }) {
               {punct(', ')}
               {one.groupName}
             </span>
+            {one.source && <Source id={one.source} />}
           </li>
         ))}
       </ul>

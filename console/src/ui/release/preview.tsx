@@ -17,10 +17,12 @@ import {
   fetchNewestVersion,
   grayVersionsOf,
 } from '../../lib/configs/publishedVersions';
+import { fetchInheritance, useLinks } from '../../lib/namespaces/inheritance';
 import { punct } from '../../lib/common/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/configs/releases';
 import '../../styles/release.css';
-import { NamespaceName } from '../namespaceLabels';
+import { NamespaceName, useNamespaceName } from '../namespaceLabels';
+import { Loaded } from '../queryStates';
 import { useGrayScope } from '../grayAudience';
 
 const Diff = lazyComponent(() => import('../editor'), 'Diff');
@@ -152,6 +154,43 @@ function ChangeDiff({ change }: { change: Change }) {
   );
 }
 
+/** In a namespace with a parent, clients get the inherited config before a creation and after a deletion. */
+function DiffWithParent({ change }: { change: Change }) {
+  const { t } = useTranslation();
+  const placeOf = useNamespaceName();
+  const query = useQuery({
+    queryKey: ['inheritance', nameOf(change)],
+    queryFn: () => fetchInheritance(change),
+    gcTime: 0,
+  });
+  return (
+    <Loaded query={query}>
+      {({ inherited }) => {
+        if (!inherited) return <ChangeDiff change={change} />;
+        const source = placeOf(inherited.source);
+        if (typeof inherited.content !== 'string')
+          return (
+            <p className="second">
+              {t('The config uses secrets, so only users who may read it in {{source}} see its content.', { source })}
+            </p>
+          );
+        const { before, after } = change;
+        if ((before ?? after)?.content === inherited.content)
+          return <p className="second">{t('The content is the same as in {{source}}.', { source })}</p>;
+        const label = t('Inherited from {{source}}', { source });
+        return (
+          <Diff
+            before={withReturnsMarked(before?.content ?? inherited.content)}
+            after={withReturnsMarked(after?.content ?? inherited.content)}
+            type={typeOf(change)}
+            labels={after ? [label, t('After')] : [t('Current version'), label]}
+          />
+        );
+      }}
+    </Loaded>
+  );
+}
+
 /** The clients of a stopped gray release get the stable version, so the diff is against that, if there is one. */
 function BackToStable({ change }: { change: Change }) {
   const { t } = useTranslation();
@@ -191,6 +230,7 @@ function One({
   const [shows, setShows] = useState(isShown);
   const { namespaceId, groupName, dataId, before, after } = change;
   const gray = grayKeyOf(change);
+  const mayInherit = useLinks().linkOf(namespaceId) !== undefined && !gray && !(before && after);
   const isSame = before?.content === after?.content;
   const siblings = shows
     ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId)
@@ -232,7 +272,13 @@ function One({
         // The end of a gray version beside another change of its config would show the same lines twice.
         (after || !gray || siblings.length === 1) && (
           <Suspense fallback={<div className="editor" />}>
-            {gray && !after ? <BackToStable change={change} /> : <ChangeDiff change={change} />}
+            {gray && !after ? (
+              <BackToStable change={change} />
+            ) : mayInherit ? (
+              <DiffWithParent change={change} />
+            ) : (
+              <ChangeDiff change={change} />
+            )}
           </Suspense>
         )
       )}
