@@ -116,8 +116,6 @@ pub async fn measure_inheritance(plan: &InheritancePlan) -> anyhow::Result<Vec<I
         client.create_child(child, SHARED).await?;
     }
 
-    // Validating a token would add the same cost to each read, and hide a difference.
-    client.http = Connection::open(address).await?;
     let mut costs = Vec::new();
     for read in [
         Read::HttpConfig,
@@ -226,6 +224,8 @@ impl Client {
         read: Read,
         plan: &InheritancePlan,
     ) -> anyhow::Result<[InheritanceCost; 2]> {
+        // The previous connection may have timed out. This one has no token, whose validation would hide a difference.
+        self.http = Connection::open(self.address).await?;
         let mut rounds = CHAIN.map(|_| Vec::new());
         for _ in 0..plan.rounds {
             for (namespace, rounds) in CHAIN.into_iter().zip(&mut rounds) {
