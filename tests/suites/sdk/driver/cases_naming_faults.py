@@ -15,6 +15,8 @@ LATER = heartbeat_times(4, 8, 12)
 GRACE = 45
 # Maximum time for which an instance may be missing while it moves to another node. SDKs register again every 3 s.
 MOVING = 5
+# For this time after its start, a single node does not take a service without instances for empty.
+CLIENT_WAIT = 15
 
 
 def short_lived_instance(run, number, **more):
@@ -145,7 +147,8 @@ def restart(run):
         end_()
         run.cluster.heal()
         ready = time.monotonic()
-        wait_on_all_nodes(run, shop, [one], within=MOVING)
+        # The child's own service is empty, so the node cannot know yet whether the parent's list applies.
+        wait_on_all_nodes(run, shop, [one], within=MOVING + (CLIENT_WAIT if run.cluster.child else 0))
         run.note(f"listed {time.monotonic() - ready:.1f} s after it serves again")
         time.sleep(3)
         judge(run, watch, poller, [one], began)
