@@ -336,12 +336,6 @@ async fn starting_node_does_not_take_an_unloaded_service_for_empty() {
     server.wait_for_feature_level("9").await;
     create_chain(&server).await;
     register(&server, "common", "shop", 1).await;
-    // The kind of a persistent service shows that it has no instances to wait for.
-    let persistent = format!(
-        "/nacos/v2/ns/service?{}&ephemeral=false",
-        service_query("ann", "shop")
-    );
-    server.post(&persistent, "").await.assert_ok();
     server.close().await;
 
     let server = TestServer::start_in_directory(directory, &[CONSOLE_AUTH_DISABLED]).await;
@@ -361,7 +355,10 @@ async fn starting_node_does_not_take_an_unloaded_service_for_empty() {
     }
 
     register(&server, "dev", "shop", 2).await;
+    assert_eq!(served_ports(&server, "dev", "shop").await, [2]);
+    for _ in ["dev", "ann"] {
+        assert_eq!(instance_ports(&client.next_service_push().await), [2]);
+    }
     assert_eq!(served_ports(&server, "ann", "shop").await, [2]);
-    assert_eq!(instance_ports(&client.next_service_push().await), [2]);
     server.close().await;
 }

@@ -34,7 +34,7 @@ async fn management_lists_and_prometheus_show_own_instances_only() {
         ("/v3/console/ns/service/list?namespaceId=NS", "shop"),
         ("/v3/console/rnacos/services?namespaceId=NS", "shop"),
         (
-            "/v2/ns/catalog/instances?namespaceId=NS&serviceName=g@@shop",
+            "/v2/ns/catalog/instances?namespaceId=NS&serviceName=g@@shop&pageNo=1&pageSize=9",
             "4711",
         ),
         (

@@ -117,8 +117,10 @@ impl Discovery {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         let source = shared.registry.list_source(service, filter);
-        let current = source.version(shared.content_timestamp(&source.service));
-        if !is_first && current == known {
+        // An unknown service has no version that shows whether it has had instances meanwhile, so it is always pushed.
+        let is_known = |content: Option<Timestamp>| content.is_some() && source.version(content) == known;
+        let current = shared.content_timestamp(&source.service);
+        if is_known(current) {
             return None;
         }
         let freshness = if is_first {
@@ -134,13 +136,12 @@ impl Discovery {
         };
         if injected_bugs::is_enabled(ServerBug::PushWithoutInstances) {
             let json = empty_response(&shared.registry, &source.service, filter, form);
-            return Some((current, ResponseLookup::Ready(json)));
+            return Some((source.version(current), ResponseLookup::Ready(json)));
         }
         let (content, found) = shared.find_response(now_ms, &source.service, filter, form, freshness);
         drop(shared);
 
-        let version = source.version(content);
-        (is_first || version != known).then(|| (version, self.render_if_quick(found)))
+        (!is_known(content)).then(|| (source.version(content), self.render_if_quick(found)))
     }
 
     /// The cached list to push and its version, if the subscriber's source can only be the service itself. Does not
