@@ -3,6 +3,7 @@
 //! Each instance has its own port, so the ports in a list show its source.
 
 mod management;
+mod migration;
 mod pushes;
 mod source_changes;
 

@@ -133,6 +133,12 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
     }
 }
 
+/// Fails if a namespace has a parent, which no other registry can represent.
+async fn check_no_child(source: &mut Client) -> Result<(), Failure> {
+    let links = migration::links::listed_links(&source.namespaces().await?);
+    migration::links::check_no_child(&links, |_| true).map_err(Failure::Failed)
+}
+
 /// Distinguishes a server address from a file name. An address has a scheme or a port.
 fn is_server_address(destination: &str) -> bool {
     let host = destination.split('/').next().unwrap_or_default();
@@ -197,6 +203,7 @@ async fn export_to_registry(
     settings: &Settings,
 ) -> CommandResult {
     let mut context = Context::read_only(&options.server, settings)?;
+    check_no_child(&mut context.client).await?;
     let mut client = Client::new(
         Transport::with_route(remote_registry_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),

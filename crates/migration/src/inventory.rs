@@ -54,6 +54,8 @@ pub struct StoredItem {
 pub enum ItemKind {
     /// Namespaces.
     Namespace,
+    /// Links of namespaces to their parents.
+    Link,
     /// Stable versions of configs.
     Config,
     /// Gray versions of configs.
@@ -86,6 +88,7 @@ impl StoredItem {
     pub fn new(item: &Item, if_missing: Difference) -> Option<StoredItem> {
         let kind = match item {
             Item::Namespace(_) => ItemKind::Namespace,
+            Item::Link(_) => ItemKind::Link,
             Item::Config(_) => ItemKind::Config,
             Item::Gray(_) => ItemKind::Gray,
             Item::Instance(_) => ItemKind::Instance,
@@ -225,6 +228,7 @@ pub fn removal_command(item: &Item) -> Option<String> {
     };
     let arguments = match item {
         Item::Namespace(namespace) => format!("namespace rm {}", shell_word(&namespace.id)),
+        Item::Link(child) => format!("namespace parent {} --none", shell_word(&child.namespace)),
         Item::Config(config) => format!("config rm {}", named(&config.name)),
         Item::Gray(gray) => format!(
             "config gray stop {} --gray {}",

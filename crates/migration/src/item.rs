@@ -8,6 +8,7 @@ use crate::inventory::ItemKind;
 use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
+use domain::api::links::LinkJson;
 use domain::model::{ConfigKey, Md5, address};
 
 /// Name of the administrator role.
@@ -39,6 +40,18 @@ pub enum Item {
     Instance(Instance),
     /// A version of a prompt or skill.
     Resource(Box<ExportedAiVersion>),
+    /// The link of a namespace to its parent.
+    Link(NamespaceLink),
+}
+
+/// The link of a namespace to its parent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NamespaceLink {
+    /// ID of the child.
+    pub namespace: String,
+    /// The link.
+    pub link: LinkJson,
 }
 
 /// A namespace to import or export.
@@ -442,6 +455,7 @@ impl Item {
             Item::Service(service) => Some(&service.name.namespace),
             Item::Instance(instance) => Some(&instance.name.namespace),
             Item::Resource(resource) => Some(&resource.namespace),
+            Item::Link(child) => Some(&child.namespace),
             Item::User(_) | Item::Role(_) | Item::Permission(_) => None,
         }
     }
@@ -463,6 +477,7 @@ impl Item {
             Item::Service(it) => format!("service {}", it.name),
             Item::Instance(it) => instance_label(&it.name, &it.ip, it.port),
             Item::Resource(it) => it.to_string(),
+            Item::Link(child) => format!("parent of namespace {}", child.namespace),
         }
     }
 }

@@ -10,6 +10,7 @@ pub mod directory;
 pub mod inventory;
 pub mod item;
 pub mod last_synced;
+pub mod links;
 pub mod live_server;
 pub mod mcp_namesakes;
 #[cfg(feature = "mysql")]

@@ -9,12 +9,14 @@ use tokio::sync::mpsc::Sender;
 use crate::batcher::ImportFilter;
 use crate::inventory::ItemKind;
 use crate::item::{self, Item, Permission, ReportedAttributes, Role, SkippedItem, SourceEvent, User};
+use crate::links;
 use crate::notice::Topic;
 use crate::skipped_data;
 use crate::source::{Result, SourceError};
 use client::{AuthListKind, Client, ClientError, ServerInfo};
 use domain::ai::prompts_and_skills;
 use domain::kinds::CopyOperation;
+use domain::model::NamespaceId;
 
 const UNLISTED_GRAY_VERSIONS_LABEL: &str = "tag gray versions, and beta versions without a stable version";
 
@@ -53,6 +55,7 @@ pub async fn read_live_server(
     if wanted.needs_only_accounts() {
         return reader.read_accounts().await;
     }
+    let links = reader.read_links(wanted).await?;
     for id in reader.read_namespaces(wanted).await? {
         reader.read_configs(&id).await?;
         reader.read_services(&id).await?;
@@ -61,6 +64,13 @@ pub async fn read_live_server(
     }
     for kind in [ItemKind::Namespace, ItemKind::Config, ItemKind::Instance] {
         reader.emit(SourceEvent::Listed(kind)).await?;
+    }
+    // The links come last, so that no child inherits a config in place of an override that is still to be imported.
+    for link in links {
+        reader.emit(Item::Link(link)).await?;
+    }
+    if reader.is_rnacos {
+        reader.emit(SourceEvent::Listed(ItemKind::Link)).await?;
     }
     if wanted.includes_users() {
         reader.read_accounts().await?;
@@ -121,6 +131,26 @@ impl ServerReader<'_> {
     async fn emit_notice(&self, topic: Topic, name: &impl ToString) -> Result<()> {
         self.emit(SourceEvent::Notice(topic, Some(name.to_string())))
             .await
+    }
+
+    /// Returns the links of the selected namespaces. Fails if one of their ancestors is not selected.
+    async fn read_links(&mut self, wanted: &ImportFilter) -> Result<Vec<item::NamespaceLink>> {
+        if !self.is_rnacos {
+            return Ok(Vec::new());
+        }
+        let mut namespaces = self.client.namespaces().await?;
+        let is_selected = |id: &NamespaceId| wanted.includes_namespace(id.as_str());
+        links::check_ancestors_selected(&links::listed_links(&namespaces), is_selected)
+            .map_err(SourceError::Unreadable)?;
+
+        namespaces.retain(|namespace| wanted.includes_namespace(&namespace.id));
+        let children = namespaces.into_iter().filter_map(|namespace| {
+            Some(item::NamespaceLink {
+                namespace: namespace.id,
+                link: namespace.link?,
+            })
+        });
+        Ok(children.collect())
     }
 
     /// Emits the selected namespaces that were explicitly created. Returns their IDs and the IDs of

@@ -7,6 +7,7 @@ mod ai_entries;
 mod configs;
 mod initial;
 mod job;
+mod links;
 mod prompts_and_skills;
 mod revocations;
 mod services;
@@ -283,6 +284,7 @@ impl Importer {
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => self.sync.registry.import_service(it, options).await,
             Item::Instance(it) => self.sync.registry.import_instance(it, options).await,
+            Item::Link(link) => self.import_link(&link, options).await,
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         }
     }

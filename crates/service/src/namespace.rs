@@ -156,6 +156,20 @@ impl Namespaces {
         }
     }
 
+    /// Checks that a namespace may get a parent. The other registry of a sync would not have the link.
+    pub(crate) fn check_not_synced(&self, id: &NamespaceId) -> Result<()> {
+        if self
+            .state
+            .sync_task()
+            .is_some_and(|task| task.includes_namespace(id))
+        {
+            return Err(Error::Conflict(format!(
+                "namespace {id} is synced with another registry, so it cannot get a parent: finish the sync first"
+            )));
+        }
+        Ok(())
+    }
+
     fn check_links_enabled(&self) -> Result<()> {
         if self.state.has_feature(Feature::ParentNamespaces) {
             return Ok(());

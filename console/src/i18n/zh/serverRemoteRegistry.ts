@@ -1,5 +1,12 @@
 /** Server messages about a remote registry: connection errors and import results. */
 export const registry: Record<string, string> = {
+  'namespaces with a parent cannot be migrated, because their applications would lose what they inherit: {}. End each link first, as in `rnacos namespace parent {} --none --copy`':
+    '有父命名空间的命名空间不能迁移，否则其中的应用会失去继承的内容：{1}。请先逐个解除继承关系，例如 `rnacos namespace parent {2} --none --copy`',
+  'namespace {} inherits from {}, and cannot be copied without it: select {} too':
+    '命名空间 {1} 继承自 {2}，不能单独复制：请同时选择 {3}',
+  'the existing parent is {}': '现有的父命名空间是 {1}',
+  'the existing link differs in whether services are inherited': '现有继承关系在是否继承服务上不同',
+  'this node has just started, so the listed services may be incomplete': '本节点刚刚启动，列出的服务可能不完整',
   '{} is not a URL such as http://10.0.0.1:8848': '{1} 不是有效的地址，例如 http://10.0.0.1:8848',
   '{} resolves to {}, which is a blocked address': '{1} 的地址是 {2}，不允许访问',
   'no server answers at {} ({})': '{1} 没有服务器响应（{2}）',

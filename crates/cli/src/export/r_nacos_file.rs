@@ -40,6 +40,7 @@ pub(super) async fn export_to_file(
         return Err(Failure::Failed(reason));
     }
     let mut context = Context::read_only(&options.server, settings)?;
+    super::check_no_child(&mut context.client).await?;
     if !options.dry_run {
         crate::standard_streams::check_replaceable(file)?;
     }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::model::NamespaceId;
 use crate::namespace::Link;
 
 /// The HTTP response header that names the namespace from which a served config is inherited.
@@ -32,6 +33,15 @@ impl From<&Link> for LinkJson {
     fn from(link: &Link) -> LinkJson {
         LinkJson {
             parent: link.parent.to_string(),
+            services: link.services,
+        }
+    }
+}
+
+impl From<&LinkJson> for Link {
+    fn from(link: &LinkJson) -> Link {
+        Link {
+            parent: NamespaceId::new(&link.parent),
             services: link.services,
         }
     }

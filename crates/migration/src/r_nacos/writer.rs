@@ -96,6 +96,7 @@ impl<W: Write> ExportFileWriter<W> {
             Item::Config(it) => self.write_config(*it)?,
             Item::Gray(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
+            Item::Link(_) => left("r-nacos does not support parent namespaces"),
             Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);

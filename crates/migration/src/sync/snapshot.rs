@@ -71,7 +71,9 @@ pub fn sync_key(item: &Item) -> Option<SyncKey> {
             instance.name.service_key(),
             Endpoint::new(&instance.ip, instance.port, &instance.cluster),
         ),
-        Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) => return None,
+        Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) | Item::Link(_) => {
+            return None;
+        }
     })
 }
 
@@ -131,7 +133,7 @@ fn item_fingerprint(item: &Item) -> Fingerprint {
             (Field::SERVICE_METADATA, &json!(service.metadata).to_string()),
             (Field::CLUSTERS, &json!(service.clusters).to_string()),
         ]),
-        Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) => {
+        Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) | Item::Link(_) => {
             Fingerprint::of_settings(&[])
         }
     }

@@ -9,6 +9,7 @@ pub(super) mod finish_records;
 pub(super) mod gray_versions;
 pub(super) mod inventory;
 pub(super) mod item_sync;
+pub(super) mod links;
 pub(super) mod local_items;
 pub(super) mod mcp_namesakes;
 pub(super) mod moved_instances;

@@ -102,10 +102,8 @@ impl Services {
             link: link.clone(),
         };
         let rejection = self.namespaces.log.predict_rejection(caller, &command).await?;
-        if link.is_some() && state.sync_task().is_some_and(|task| task.includes_namespace(id)) {
-            return Err(Error::Conflict(format!(
-                "namespace {id} is synced with another registry, so it cannot get a parent: finish the sync first"
-            )));
+        if link.is_some() {
+            self.namespaces.check_not_synced(id)?;
         }
         let before = state.namespace_links();
         let after = state

@@ -17,10 +17,10 @@ use engine::clock;
 use engine::cluster::BoxFuture;
 use migration::difference::Difference;
 use migration::inventory::{Inventory, StoredItem, comparable_names, permission_names, role_name};
-use migration::item::{Item, Permission, Role, User};
+use migration::item::{Item, NamespaceLink, Permission, Role, User};
 
 impl SyncDependencies {
-    /// Lists the namespaces, configs, persistent instances and accounts, and the gray versions that have a base.
+    /// Lists the namespaces, links, configs, persistent instances and accounts, and the gray versions that have a base.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -39,6 +39,7 @@ impl SyncDependencies {
                 let keys = stored_keys(state, &bases)?;
                 let items = keys.iter().filter_map(|key| self.stored_item(key, &bases));
                 inventory.items.extend(items);
+                inventory.items.extend(stored_links(state));
                 Ok(inventory)
             })
             .await
@@ -67,6 +68,18 @@ impl SyncDependencies {
             Difference::of_missing_item(&decision, SyncSide::Local),
         )
     }
+}
+
+/// The links between namespaces. They have no base, so nothing shows whether one was copied.
+fn stored_links(state: &Reader) -> Vec<StoredItem> {
+    let links = state.namespaces().into_iter().filter_map(|namespace| {
+        let item = Item::Link(NamespaceLink {
+            namespace: namespace.id.to_string(),
+            link: namespace.link.as_ref()?.into(),
+        });
+        StoredItem::new(&item, Difference::Unrelated)
+    });
+    links.collect()
 }
 
 /// The keys of all configs and persistent instances, and of the other items that have a base.

@@ -23,8 +23,10 @@ impl SyncWorker {
         // Several loops call this function. The lock prevents one loop from recreating a namespace that
         // another loop has just seen deleted.
         let _comparison_guard = self.locks.comparing_namespaces.lock().await;
-        let listed = pool.primary_client()?.namespaces().await?.into_iter();
+        let listed = pool.primary_client()?.namespaces().await?;
+        self.lock_sync_state().links.listed = migration::links::listed_links(&listed);
         let mut remote_namespaces: BTreeMap<_, _> = listed
+            .into_iter()
             .map(|namespace| (NamespaceId::new(&namespace.id), namespace))
             .collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();

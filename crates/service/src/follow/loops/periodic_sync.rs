@@ -57,6 +57,7 @@ impl SyncWorker {
         self.verify_sync_ownership(pool.connect(&self.task).await?)
             .await?;
         self.sync_namespaces(pool).await?;
+        self.sync_links().await?;
         self.find_implicit_namespaces(pool.primary_client()?).await?;
         if self.is_halted() {
             return Ok(());

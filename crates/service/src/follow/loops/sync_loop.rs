@@ -152,6 +152,7 @@ async fn run_sync_round<S: SyncedKind>(
     let client = context.pool.connect(&worker.task).await?;
     worker.verify_sync_ownership(client).await?;
     context.namespaces = worker.sync_namespaces(&mut context.pool).await?;
+    let links = worker.listed_links();
     let started = clock::now();
     let began_ms = clock::wall_ms();
     let mut remote_state = S::list(context).await?;
@@ -164,6 +165,9 @@ async fn run_sync_round<S: SyncedKind>(
             ComparisonScope::Listed(std::mem::take(confirmed_removals)),
         )
         .await?;
+    if S::LOOP_KIND == SyncLoopKind::Configs {
+        worker.on_configs_compared(links).await?;
+    }
     worker.record_comparison(S::LOOP_KIND, began_ms);
     let listing_context = SyncContext {
         worker,
@@ -241,6 +245,9 @@ async fn sync_incrementally<S: SyncedKind>(
             let client = context.pool.primary_client()?;
             worker.verify_sync_ownership(client).await?;
             if worker.sync_namespaces(&mut context.pool).await? != context.namespaces {
+                return Ok(());
+            }
+            if S::LOOP_KIND == SyncLoopKind::Configs && worker.has_new_links() {
                 return Ok(());
             }
             let polled = remote_state.poll(context).await?;

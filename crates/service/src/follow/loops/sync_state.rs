@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::follow::error::SyncError;
+use crate::follow::items::links::RemoteLinks;
 use crate::follow::items::persistent_instances::PersistentLists;
 use crate::follow::key_format::service_path;
 use domain::follow::report::PendingRemovals;
@@ -30,6 +31,7 @@ pub(in crate::follow) type Md5Pair = Sides<Option<Md5>>;
 pub(in crate::follow) enum FailureCategory {
     Namespaces,
     ImplicitNamespaces,
+    Links,
     Resources,
     GrayVersions,
     Check,
@@ -49,6 +51,8 @@ struct CopyFailure {
 /// The in-memory registry sync state of the leader.
 #[derive(Debug, Default)]
 pub(in crate::follow) struct SyncState {
+    /// The links between the remote namespaces.
+    pub(in crate::follow) links: RemoteLinks,
     /// The synced namespaces.
     pub(in crate::follow) namespaces: BTreeSet<NamespaceId>,
     /// The message that names the remote services under the empty namespace; `None` if there are none.

@@ -211,6 +211,9 @@ impl RegistrySync {
         for url in task.urls() {
             let mut client = pool::new_remote_client(task, url)?;
             let identity = self.query_remote_identity(&mut client, task).await?;
+            if is_dry_run {
+                self.check_links(&mut client, task).await?;
+            }
             match expected_identity.as_deref() {
                 Some(expected_identity) if expected_identity == identity || expected_identity.is_empty() => {}
                 Some(_) if is_new_address => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
