@@ -148,8 +148,8 @@ impl Topic {
                  an edit with SQL: check their content"
             }
             Topic::Passwords => {
-                "An export cannot compare or copy passwords: if the password of one of these users was changed in \
-                 this cluster, change it in the target too"
+                "An export cannot compare or copy passwords: if a password was changed in this cluster, change it in \
+                 the target too"
             }
         }
     }

@@ -139,7 +139,8 @@ pub struct Report {
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<ItemName, String>,
-    rule: DifferenceRule,
+    /// Decides which differences fail the command.
+    pub rule: DifferenceRule,
     /// Labels of the items that differ in the target without failing the command.
     accepted_differences: BTreeSet<String>,
     /// Number of items whose difference fails the command.

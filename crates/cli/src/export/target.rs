@@ -121,8 +121,8 @@ impl TargetRegistry {
                     .export_permission(client, &permission, pass.dry_run)
                     .await
             }
-            (_, Item::User(user)) => {
-                report.notices.add(Topic::Passwords, Some(user.user));
+            (_, Item::User(_)) => {
+                report.notices.add(Topic::Passwords, None);
                 Ok(Outcome::Equal.into())
             }
             _ => Ok(Outcome::Equal.into()),

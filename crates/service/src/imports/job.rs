@@ -236,6 +236,9 @@ impl ImportJobs {
     }
 
     fn new_job(&self, source: &ImportSource, wanted: &ImportFilter, options: &ImportOptions) -> ImportJob {
+        let mut report = Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX);
+        // A job has no exit code. Unless it overwrites, it lists every config that differs, whichever side has changed it.
+        report.rule.distrusts_target = !options.overwrites;
         ImportJob {
             source: source.to_string(),
             dry_run: options.caller.release_options.is_dry_run,
@@ -243,10 +246,7 @@ impl ImportJobs {
             cancelled: self.stopping.child(),
             progress: Mutex::new(JobProgress {
                 state: JobState::Running,
-                batcher: ImportBatcher::new(
-                    wanted.clone(),
-                    Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX),
-                ),
+                batcher: ImportBatcher::new(wanted.clone(), report),
                 differing: 0,
                 ended_ms: 0,
                 reason: None,
