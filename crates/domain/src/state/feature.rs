@@ -73,7 +73,7 @@ features! {
     DisabledWebhookPeriods = 9, "A webhook that is enabled again sends exactly the changes that were pending";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
-    SyncedMaintenance = 9, "A persistent instance stays in maintenance when it registers again in a synced registry";
+    SyncedOverrides = 9, "A persistent instance that registers again in a synced registry stays in maintenance, and its labels stay removable";
     ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";
     TokenRoles = 9, "An API token can have a role that no user has";
     UniqueMcpNames = 9, "A namespace cannot get a second MCP server with the same name";

@@ -586,7 +586,7 @@ impl State {
         Ok(row.map(rows::read_service).transpose()?)
     }
 
-    fn read_persistent_instance(
+    pub(super) fn read_persistent_instance(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,

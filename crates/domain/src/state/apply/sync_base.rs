@@ -1,5 +1,7 @@
 //! Applies changes of sync bases, and the writes that are conditional on them.
 
+use std::sync::Arc;
+
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
@@ -8,7 +10,8 @@ use crate::follow::{
     SyncRecord, SyncTask, diff_as_patches,
 };
 use crate::injected_bugs::{self, ServerBug};
-use crate::naming::OverridePatch;
+use crate::model::{Endpoint, ServiceKey};
+use crate::naming::{Instance, OverridePatch};
 use crate::state::Feature;
 use crate::state::outcome::Outcome;
 use crate::state::row_codec::follow as rows;
@@ -19,7 +22,7 @@ impl State {
     pub(super) fn execute_sync_write(
         &mut self,
         pending: &mut PendingChanges,
-        (guard, command): (SyncGuard, Command),
+        (guard, mut command): (SyncGuard, Command),
         author: Option<Author>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
@@ -44,7 +47,7 @@ impl State {
         if is_changed || deletes_gray_version || revision != guard.base.revision {
             return Ok(Outcome::CasMismatch);
         }
-        let registered = match &command {
+        let registered = match &mut command {
             Command::Naming(NamingCommand::InstancePut {
                 service,
                 endpoint,
@@ -53,7 +56,9 @@ impl State {
                 if !persistent.instance.enabled {
                     self.enable_after_maintenance(pending, service, endpoint, index)?;
                 }
-                Some(persistent.instance.clone())
+                let copied = Arc::clone(&persistent.instance);
+                persistent.instance = self.without_labels(pending, service, endpoint, &copied)?;
+                Some(copied)
             }
             // The sync has read back which values an operator has set remotely. They replace the inherited ones.
             Command::Naming(NamingCommand::OverridePut {
@@ -84,7 +89,7 @@ impl State {
             // A new instance is the registration of an application, which ends no maintenance. The next comparison
             // takes it offline in the remote registry.
             if guard.expected.is_none()
-                && Feature::SyncedMaintenance.is_enabled_at_level(self.level)
+                && Feature::SyncedOverrides.is_enabled_at_level(self.level)
                 && self
                     .instance_override(pending, service, endpoint)?
                     .is_some_and(|(set, _)| set.outlives_instance())
@@ -116,6 +121,36 @@ impl State {
         }
         pending.put_base(guard.registry, &guard.key, Some(guard.base), index)?;
         Ok(outcome)
+    }
+
+    /// Removes the metadata that an operator has added in this cluster from a copied instance. As a part of the
+    /// registration, it would remain after the operator removes it.
+    fn without_labels(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        copied: &Arc<Instance>,
+    ) -> Result<Arc<Instance>, ApplyError> {
+        let overrides = self.instance_override(pending, service, endpoint)?;
+        let is_enabled = Feature::SyncedOverrides.is_enabled_at_level(self.level);
+        let Some((overrides, _)) = overrides.filter(|(set, _)| is_enabled && !set.is_inherited) else {
+            return Ok(Arc::clone(copied));
+        };
+
+        let stored = self.read_persistent_instance(pending, service, endpoint)?;
+        let registered = stored.map(|stored| stored.instance).unwrap_or_default();
+        let is_label = |name, value| {
+            overrides.metadata.get(name) == Some(value) && registered.metadata.get(name).is_none()
+        };
+        let metadata = copied
+            .metadata
+            .iter()
+            .filter(|(name, value)| !is_label(*name, *value));
+        Ok(Arc::new(Instance {
+            metadata: metadata.collect(),
+            ..Instance::clone(copied)
+        }))
     }
 
     /// Sets `is_registered` in the bases of an instance that a client registers. This changes their revision, so a

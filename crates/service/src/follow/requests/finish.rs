@@ -173,6 +173,8 @@ fn classify_failure(line: &str) -> Option<Finding> {
     let difference = match line.split(' ').next() {
         // An item that failed to sync differs, even if no consistency check has detected that yet.
         Some("service" | "config") => Difference::Outdated,
+        // The applications of services without a namespace are in no list of remaining clients.
+        Some("services") => Difference::Outdated,
         Some("gray") => return None,
         // Prompts and skills have no base that would show which side has changed them.
         _ => Difference::Unverifiable,
