@@ -305,6 +305,10 @@ impl MockNacosState {
                 listeners.extend(long_poll.map(|(ip, _)| (ip, "md5")));
                 json(json!({"collectStatus": 200, "lisentersGroupkeyStatus": listeners}))
             }
+            ("GET", "/v1/cs/configs") if text("show") != "all" => match self.configs.get(&key) {
+                None => (404, "config data not exist".to_owned()),
+                Some(content) => (200, content.clone()),
+            },
             ("GET", "/v1/cs/configs") => match self.configs.get(&key) {
                 None => (200, String::new()),
                 Some(content) => json(json!({

@@ -40,6 +40,7 @@ pub(super) async fn import_with_overwrite() {
 /// Starts a sync and finishes it. After `delay`, starts the next one without waiting for the end of the first.
 pub(super) async fn finish_and_start_again(delay: Duration) {
     CAPTURED_OUTPUT.set(Some(String::new()));
+    copy("import", Address::Nacos, "").await;
     follow(Address::Nacos, "").await;
     sleep(Duration::from_secs(5)).await;
     assert!(finish().await, "the first sync did not finish");

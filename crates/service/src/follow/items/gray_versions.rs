@@ -133,7 +133,8 @@ impl SyncWorker {
         let attempt = self.sync_item(pool, &key, allowed_writes).await?;
         let is_imported_and_unlisted =
             !is_listed && self.unchanged_gray_version(config, name).await?.is_some();
-        if attempt.difference.is_none() || is_imported_and_unlisted {
+        let is_in_sync = attempt.remote.is_some() && attempt.difference.is_none();
+        if is_in_sync || is_imported_and_unlisted {
             return Ok(None);
         }
 
