@@ -344,6 +344,21 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn instances_are_registered_in_a_nacos_that_ignores_forms() {
+    let nacos = MockNacos::start();
+    nacos.node().ignores_naming_forms = true;
+    let server = TestServer::start_open().await;
+    start_sync(&server, &nacos).await;
+    let instance = "/nacos/v1/ns/instance?serviceName=db&ip=127.0.0.1&port=1&ephemeral=false";
+    send_ok(&server, "POST", instance).await;
+    wait_until("the instance is copied", async || {
+        nacos.listed_instances("db").len() == 1
+    })
+    .await;
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
     let nacos = MockNacos::start();
     for port in 1..=4 {

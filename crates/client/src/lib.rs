@@ -344,7 +344,21 @@ impl Client {
     }
 
     async fn send_v1_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let response = self.transport.send_api_request(asked).await?;
+        let mut response = self.transport.send_api_request(asked).await?;
+        // Nacos 1.4.8 ignores the form of a POST to a naming route. A form still comes first, because a URL is limited to
+        // a few kilobytes.
+        let is_form_ignored = asked.method == Method::POST
+            && response.status.as_u16() == 400
+            && response.body_text().contains("Param 'serviceName' is required");
+        if is_form_ignored {
+            let path = transport::path_with_query(asked.path, asked.params);
+            let with_query = ApiRequest {
+                path: &path,
+                params: &[],
+                ..asked
+            };
+            response = self.transport.send_api_request(with_query).await?;
+        }
         // A proxy can respond with status 200 and a page of its own.
         let is_page = asked.method != Method::GET && response.body.trim_ascii_start().starts_with(b"<");
         if response.status.is_success() && !is_page {

@@ -497,7 +497,7 @@ fn form_body(params: &[(&str, &str)]) -> String {
     fields.collect::<Vec<_>>().join("&")
 }
 
-fn path_with_query(path: &str, params: &[(&str, &str)]) -> String {
+pub(super) fn path_with_query(path: &str, params: &[(&str, &str)]) -> String {
     if params.is_empty() {
         return path.to_owned();
     }

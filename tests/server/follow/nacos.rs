@@ -63,6 +63,8 @@ pub(crate) struct MockNodeState {
     pub(crate) is_stopped: bool,
     /// The applications that are connected to the node over gRPC.
     pub(crate) connected_ips: Vec<&'static str>,
+    /// Whether the form of a POST to a naming route is lost, as in Nacos 1.4.8.
+    pub(crate) ignores_naming_forms: bool,
 }
 
 /// A running mock server. It runs until the test process exits.
@@ -174,7 +176,7 @@ impl MockNacos {
     fn serve(&self, socket: &TcpStream) -> Option<()> {
         let mut reader = BufReader::new(socket);
         loop {
-            let (verb, path, params) = read_request(&mut reader)?;
+            let (verb, path, params) = read_request(&mut reader, self)?;
             if self.node().is_stopped {
                 return None;
             }
@@ -201,7 +203,7 @@ fn bind_port_pair() -> (TcpListener, TcpListener) {
     (listen(http), listen(http + 1_000))
 }
 
-fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> {
+fn read_request(reader: &mut BufReader<&TcpStream>, nacos: &MockNacos) -> Option<(String, String, Params)> {
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
     let mut words = line.split(' ');
@@ -220,6 +222,9 @@ fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, P
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
+    if verb == "POST" && path.contains("/v1/ns/") && nacos.node().ignores_naming_forms {
+        body.clear();
+    }
     let query = form_urlencoded::parse(query.as_bytes()).into_owned();
     let params = query.chain(form_urlencoded::parse(&body).into_owned());
     let path = path.strip_prefix("/nacos").unwrap_or(path).to_owned();
@@ -341,6 +346,9 @@ impl MockNacosState {
                 json(json!({"META-INF/services": {"": self.services_without_namespace}}))
             }
             ("GET", "/v1/ns/service/subscribers") => json(json!({"count": 0, "subscribers": []})),
+            ("POST", "/v1/ns/instance") if client.1.is_empty() => {
+                (400, "caused: Param 'serviceName' is required.;".to_owned())
+            }
             ("POST", "/v1/ns/instance") => {
                 self.register(client, params, is_ephemeral);
                 (200, "ok".to_owned())
