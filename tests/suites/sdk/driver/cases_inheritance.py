@@ -1,5 +1,7 @@
 """Cases for `--inherited`, in which a child namespace has configs and instances of its own."""
 
+from functools import partial
+
 from cases_apps import AppGroup, greeting
 from cases_naming_faults import end, short_lived_instance
 from harness import ConfigClient, Run
@@ -78,7 +80,7 @@ def switch(run: Run) -> None:
     for number in range(SWITCHES):
         process = run.another("local")
         provider = registry(run, "local", number, namespace=run.cluster.child, process=process)
-        provider.register(shop, local)
+        provider.retry(partial(provider.register, shop, local))
         waits.append(in_child.until([local]))
         equal(names(listed(run.node(number), shop, "public")), [where(shared)], "the list of the parent")
         if number % 2:

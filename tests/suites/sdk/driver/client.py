@@ -23,7 +23,7 @@ class ClientUnavailable(RuntimeError):
 class Client(Process):
     """Commands may be sent from several threads at once; events of listeners are kept in order of arrival."""
 
-    def __init__(self, command, scratch, environment=None):
+    def __init__(self, command, scratch, environment=None, within=60):
         # Own HOME: several SDKs keep snapshots and logs below it and would read those of another run.
         environment = dict(os.environ, HOME=str(scratch), USERPROFILE=str(scratch), **(environment or {}))
         super().__init__(command, Path(scratch, "client.stderr"), environment, scratch, is_piped=True)
@@ -34,7 +34,7 @@ class Client(Process):
         self._ended = False
         self._sending = threading.Lock()
         threading.Thread(target=self._read, daemon=True).start()
-        if not self.wait_event(lambda event: event["event"] == "ready", 60):
+        if not self.wait_event(lambda event: event["event"] == "ready", within):
             self.kill()
             raise ClientUnavailable(f"the client did not start, see {self.log}")
 

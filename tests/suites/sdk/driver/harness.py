@@ -63,7 +63,7 @@ class Run(contextlib.ExitStack):
     def another(self, name, command=None):
         """Starts another process, by default of the same SDK, which the case may kill. `command` gets its directory."""
         scratch = self.folder(name)
-        process = Client((command or self.sdk.command)(scratch), scratch)
+        process = Client((command or self.sdk.command)(scratch), scratch, within=60 * self.patience)
         self.callback(process.kill)
         return process
 
