@@ -98,7 +98,8 @@ export const syncMessages: Record<string, string> = {
     '配置 rnacos.follow 不存在，远端注册中心可能已从备份恢复',
   'the config rnacos.follow is outdated, so the remote registry was probably restored from a backup':
     '配置 rnacos.follow 已过时，远端注册中心很可能已从备份恢复',
-  'the remote registry was restored, or has changed after a finish': '远端注册中心已从备份恢复，或在同步结束后发生了修改',
+  'the remote registry was restored, or has changed after a finish':
+    '远端注册中心已从备份恢复，或在同步结束后发生了修改',
   'the sync is halted': '同步已中止',
   'the sync was not started, because its first writes need a confirmation ({} in the remote registry, {} in this cluster); review the plan, then repeat the request with confirmed=true':
     '同步未启动，因为首轮写入需要确认（远端注册中心 {1} 项，本集群 {2} 项）；请检查计划，然后带上 confirmed=true 重新请求',
