@@ -48,8 +48,7 @@ test('an administrator sets a parent after seeing what applications gain', async
   await dialog.getByRole('button', { name: 'Cancel' }).click();
 
   await go(page, 'activity');
-  await page.getByText('Parent changed').waitFor();
-  await page.getByText(/now: common, with services/).waitFor();
+  await page.getByText('Parent changed, now: common, with services').waitFor();
   assert.deepEqual(wrong, []);
 });
 

@@ -77,7 +77,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
         }
         None => BTreeSet::from([namespace.clone()]),
     };
-    let warnings = call.services.configs.own_configs_warnings(&sources);
+    let warnings = call.services.configs.inheritance.own_configs_warnings(&sources);
     let query = Query {
         data_id: Pattern::blur(text(&["dataId"])),
         group: Pattern::blur(params.group().unwrap_or_default()),

@@ -21,7 +21,6 @@ use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::entries::restore_agent_tag;
 use domain::ai::mcp;
-use domain::api::links::LinkJson;
 use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
@@ -165,16 +164,6 @@ impl Configs {
         writer.finish()
     }
 
-    /// One warning for each source of a copy that has a parent, because the copy omits what it inherits.
-    pub fn own_configs_warnings(&self, sources: &BTreeSet<NamespaceId>) -> Vec<String> {
-        let links = self.state.namespace_links();
-        let warnings = sources.iter().filter_map(|source| {
-            let link = LinkJson::from(links.get(source.as_str())?);
-            Some(link.own_configs_warning(source.as_public_str()))
-        });
-        warnings.collect()
-    }
-
     /// Checks that the configs with these IDs can be exported to one file.
     ///
     /// # Errors
@@ -290,7 +279,7 @@ impl Configs {
         let target = &held_back.exclude_from(target);
         let sources = BTreeSet::from_iter(origins);
         let names: Vec<_> = items.iter().map(|(about, _)| about).collect();
-        let mut not_copied = self.own_configs_warnings(&sources);
+        let mut not_copied = self.inheritance.own_configs_warnings(&sources);
         not_copied.extend(self.describe_uncloned_resources(sources).await?);
         let mut result = TransferResult {
             not_copied,

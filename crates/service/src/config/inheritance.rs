@@ -2,14 +2,15 @@
 //!
 //! The link is the grant: permission for a name in the child is enough to see what it inherits under that name.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::base::caller::Caller;
 use crate::release::Releases;
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::api::links::{ConfigInheritance, InheritedConfig, InheritedConfigs};
+use domain::api::links::{ConfigInheritance, InheritedConfig, InheritedConfigs, LinkJson};
 use domain::config::{Entry, Query};
-use domain::model::{ConfigKey, PageRequest};
+use domain::model::{ConfigKey, NamespaceId, PageRequest};
 use domain::state::Reader;
 
 /// Reports for operators about the configs that namespaces share through their links.
@@ -31,6 +32,16 @@ impl ConfigInheritanceReports {
             total_count: inherited.len(),
             page_items: on_page.map(|entry| describe_inherited(entry)).collect(),
         }
+    }
+
+    /// One warning for each source of a copy that has a parent, because the copy omits what it inherits.
+    pub fn own_configs_warnings(&self, sources: &BTreeSet<NamespaceId>) -> Vec<String> {
+        let links = self.state.namespace_links();
+        let warnings = sources.iter().filter_map(|source| {
+            let link = LinkJson::from(links.get(source.as_str())?);
+            Some(link.own_configs_warning(source.as_public_str()))
+        });
+        warnings.collect()
     }
 
     /// What a namespace inherits under a name, and which descendants receive its own config of that name.

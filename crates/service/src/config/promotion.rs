@@ -91,7 +91,7 @@ pub fn plan_promotion(
     // A child without configs of its own has no items.
     let named_source = request.source_namespace_id.as_deref().map(NamespaceId::new);
     let sources = BTreeSet::from_iter(sources.into_iter().chain(named_source));
-    plan.warnings = configs.own_configs_warnings(&sources);
+    plan.warnings = configs.inheritance.own_configs_warnings(&sources);
     Ok(plan)
 }
 
