@@ -560,7 +560,7 @@ function Subscribers({ service }: { service: ServiceName }) {
                 <tr key={`${one.namespaceId} ${withPort(one)}`}>
                   <th scope="row" className="mono">
                     <BreakableText text={withPort(one)} />
-                    {one.namespaceId !== service.namespaceId && (
+                    {one.namespaceId && one.namespaceId !== service.namespaceId && (
                       <span className="under">
                         <NamespaceName id={one.namespaceId} />
                       </span>

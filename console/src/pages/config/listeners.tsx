@@ -13,6 +13,7 @@ import { useRefresh } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
+import { NamespaceName } from '../../ui/namespaceLabels';
 import { HealthBar } from '../../ui/healthBar';
 import { Time } from '../../ui/timestamp';
 import { useFilters } from '../../ui/urlFilters';
@@ -198,6 +199,11 @@ function Who({ one }: { one: Listener }) {
       <Link to={`/machines?first=configs&address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
       {one.services && (
         <span className="under">{t('Provides {{names}}', { names: revealed(joinList(one.services)) })}</span>
+      )}
+      {one.namespaceId && (
+        <span className="under">
+          <NamespaceName id={one.namespaceId} />
+        </span>
       )}
       <span className="under">{facts}</span>
     </th>

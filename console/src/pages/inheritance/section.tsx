@@ -39,7 +39,7 @@ export function InheritedSection<Row>({ title, namespaceId, query, onMore, child
   const { totalCount = 0, pageItems = [] } = query.data ?? {};
   if (totalCount === 0 && !query.error) return null;
   return (
-    <section aria-label={title}>
+    <section className="inherited" aria-label={title}>
       <div className="section">
         <h2>
           {title} <span className="quiet">{query.data?.totalCount}</span>
