@@ -43,6 +43,8 @@ pub struct StoredItem {
     removal: String,
     /// What it means if the source does not have the item.
     if_missing: Difference,
+    /// Whether the source can lack the item without having deleted it, because it is another registry or an older copy.
+    is_doubtful: bool,
 }
 
 /// The kinds of items that a source can list completely.
@@ -104,12 +106,23 @@ impl StoredItem {
             names: comparable_names(item),
             removal: removal_command(item)?,
             if_missing,
+            is_doubtful: false,
         })
+    }
+
+    /// Sets whether the source can lack the item without having deleted it.
+    #[must_use]
+    pub fn with_doubt(self, is_doubtful: bool) -> StoredItem {
+        StoredItem { is_doubtful, ..self }
     }
 
     fn describe_absence(&self) -> String {
         let removal = &self.removal;
         match self.if_missing {
+            Difference::Outdated if self.is_doubtful => format!(
+                "is missing in the source, which may be another registry or an older copy; only if it was deleted on \
+                 purpose, run `{removal}`"
+            ),
             Difference::Outdated => {
                 format!("was copied from the source, which no longer has it; remove it with `{removal}`")
             }

@@ -135,6 +135,44 @@ fn accounts_of_one_source_do_not_fail_the_import_of_another() {
 }
 
 #[test]
+fn import_does_not_claim_that_a_similar_source_has_deleted_what_it_never_had() {
+    let server = TestServer::start();
+    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    let insert =
+        "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'x'), ('b', 'g', 'x')";
+    for (file, more_configs, user) in [("prod.sql", ", ('c', 'g', 'x')", "ann"), ("test.sql", "", "bob")] {
+        let dump = format!(
+            "{insert}{more_configs};\nINSERT INTO users (username, password, enabled) VALUES ('{user}', '{}', 1);\n",
+            hash.expose()
+        );
+        server.write(file, &dump);
+    }
+    server.run_ok("import sql prod.sql");
+
+    let report = server.run("import sql test.sql").assert_exit(1, "");
+    for item in ["config public/g/c", "user ann"] {
+        let line = format!("? {item}: is missing in the source, which may be another registry");
+        assert!(report.contains(&line), "{report}");
+    }
+}
+
+#[test]
+fn import_does_not_claim_that_a_retired_source_has_deleted_a_config() {
+    let migration = Migration::start();
+    let Migration { new, old } = &migration;
+    migration.run(0, "follow nacos", "");
+    wait_until_blocking("the sync finishes", || new.run("follow finish").code == 0);
+    wait_until_blocking("the sync has ended", || new.run("follow status").code == 1);
+
+    old.run_ok("config rm a -n prod");
+    let report = migration.run(1, "import nacos", "--policy overwrite");
+    assert!(
+        report.contains("/a: is missing in the source, which may be"),
+        "{report}"
+    );
+}
+
+#[test]
 fn finish_fails_while_revoked_access_remains() {
     let migration = Migration::start();
     let Migration { new, old } = &migration;

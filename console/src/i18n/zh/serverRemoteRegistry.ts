@@ -106,6 +106,8 @@ export const registry: Record<string, string> = {
   'instance {}:{} of {} in {}': '{3} 在集群 {4} 中的实例 {1}:{2}',
   'an instance address can belong to only one cluster': '一个地址只能属于一个集群',
   'exists only in this cluster; if it should not, run `{}`': '仅存在于本集群；如果不应存在，请运行 `{1}`',
+  'is missing in the source, which may be another registry or an older copy; only if it was deleted on purpose, run `{}`':
+    '来源中不存在，但来源可能是另一个注册中心或较旧的副本；仅在确认是有意删除时，才运行 `{1}`',
   'was copied from the source, which no longer has it; remove it with `{}`':
     '复制自来源，而来源中已不存在；请用 `{1}` 将其删除',
   'was deleted in the source, but changed in this cluster; to remove it, run `{}`':

@@ -9,7 +9,9 @@ use super::registries::RegistryAddress;
 use crate::base::blocking::read_storage;
 use crate::follow::{SyncDependencies, SyncKey, SyncSide};
 use domain::access::Directory;
-use domain::follow::{KnownRegistry, MergeMode, MergeRules, RegistryId, Sides, SyncKeyRange, decide};
+use domain::follow::{
+    ItemBase, KnownRegistry, MergeMode, MergeRules, RegistryId, Sides, SyncKeyRange, decide,
+};
 use domain::kinds::Action;
 use domain::naming::ReplicatedNamingValue;
 use domain::state::{ReadError, Reader, Record};
@@ -31,14 +33,21 @@ impl SyncDependencies {
         Box::pin(async move {
             let store = RegistryBaseStore::new(&self.follow, source);
             let bases = store.load(vec![SyncKeyRange::All]).await?;
+            let finished = store.finished_namespaces().await?;
             let registry = store.registry().clone();
 
             let reader = Arc::clone(&self.follow.state);
             read_storage(&reader, move |state| {
                 let mut inventory = account_inventory(state, &registry)?;
                 let keys = stored_keys(state, &bases)?;
-                let items = keys.iter().filter_map(|key| self.stored_item(key, &bases));
-                inventory.items.extend(items);
+                for key in &keys {
+                    let is_doubtful = finished.contains(&key.namespace_id())
+                        || bases.get(key).is_some_and(|known| is_base_doubtful(&known.own));
+                    let item = self.stored_item(key, &bases);
+                    inventory
+                        .items
+                        .extend(item.map(|item| item.with_doubt(is_doubtful)));
+                }
                 inventory.items.extend(stored_links(state));
                 Ok(inventory)
             })
@@ -68,6 +77,11 @@ impl SyncDependencies {
             Difference::of_missing_item(&decision, SyncSide::Local),
         )
     }
+}
+
+/// Whether a base does not prove that the registry, in its current state, has ever had the item.
+fn is_base_doubtful(base: &ItemBase) -> bool {
+    base.is_copied || base.is_distrusted || base.held_deletion.is_some()
 }
 
 /// The links between namespaces. They have no base, so nothing shows whether one was copied.
@@ -106,20 +120,22 @@ pub(in crate::follow) fn account_inventory(
     state: &Reader,
     source: &KnownRegistry,
 ) -> Result<Inventory, ReadError> {
-    let imported_accounts = imported_accounts(state, source)?;
+    let origins = account_origins(state, source)?;
     let mut items = Vec::new();
     for account in local_accounts(&state.access_directory()) {
         let names = comparable_names(&account);
-        let if_missing = if names.iter().any(|name| imported_accounts.contains(name)) {
+        let origin = names.iter().find_map(|name| origins.get(name));
+        let if_missing = if origin.is_some() {
             Difference::Outdated
         } else {
             Difference::Unrelated
         };
-        items.extend(StoredItem::new(&account, if_missing));
+        let is_doubtful = origin.is_some_and(|id| !source.has_address(*id));
+        items.extend(StoredItem::new(&account, if_missing).map(|item| item.with_doubt(is_doubtful)));
     }
     Ok(Inventory {
         items,
-        imported_accounts,
+        imported_accounts: origins.into_keys().collect(),
     })
 }
 
@@ -148,20 +164,26 @@ pub(in crate::follow) fn local_accounts(directory: &Directory) -> Vec<Item> {
     accounts
 }
 
-/// The comparable names of the accounts whose latest creation in the audit log is an import from `source`.
-fn imported_accounts(state: &Reader, source: &KnownRegistry) -> Result<BTreeSet<String>, ReadError> {
-    let mut is_imported_by_name = BTreeMap::new();
+/// The comparable names of the accounts whose latest creation in the audit log is an import from `source`, or from a
+/// registry that resembles it. Each has the address of that import.
+fn account_origins(
+    state: &Reader,
+    source: &KnownRegistry,
+) -> Result<BTreeMap<String, RegistryId>, ReadError> {
+    let mut origins = BTreeMap::new();
     // Rows come newest first.
     state.for_each_audit_row(None, |_, row| {
         let id = row.import_source().map(RegistryId::from_address);
-        let is_imported = id.is_some_and(|id| source.has_address(id) || source.resembles.contains(&id));
+        let origin = id.filter(|id| source.has_address(*id) || source.resembles.contains(id));
         for name in created_accounts(&row) {
-            is_imported_by_name.entry(name).or_insert(is_imported);
+            origins.entry(name).or_insert(origin);
         }
         ControlFlow::Continue(())
     })?;
-    is_imported_by_name.retain(|_, is_imported| *is_imported);
-    Ok(is_imported_by_name.into_keys().collect())
+    let imported = origins
+        .into_iter()
+        .filter_map(|(name, origin)| Some((name, origin?)));
+    Ok(imported.collect())
 }
 
 /// The comparable names of the account that an audit row has created, if any.
