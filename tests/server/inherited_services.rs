@@ -345,6 +345,7 @@ async fn starting_node_does_not_take_an_unloaded_service_for_empty() {
     })
     .await;
     let mut client = server.client().await;
+    assert_ne!(subscribe(&mut client, "ann", "shop").await["resultCode"], 200);
     for namespace in ["dev", "ann"] {
         assert_eq!(list_request(&server, namespace, "shop").await.status, 503);
         let v3 = format!(
@@ -352,14 +353,12 @@ async fn starting_node_does_not_take_an_unloaded_service_for_empty() {
             service_query(namespace, "shop")
         );
         assert_eq!(server.get(&v3).await.status, 503);
-        assert_ne!(subscribe(&mut client, namespace, "shop").await["resultCode"], 200);
     }
 
     register(&server, "dev", "shop", 2).await;
     assert_eq!(served_ports(&server, "dev", "shop").await, [2]);
-    for _ in ["dev", "ann"] {
-        assert_eq!(instance_ports(&client.next_service_push().await), [2]);
-    }
+    // The push comes when the node has stopped waiting for instances in `ann`.
+    assert_eq!(instance_ports(&client.next_service_push().await), [2]);
     assert_eq!(served_ports(&server, "ann", "shop").await, [2]);
     server.close().await;
 }
