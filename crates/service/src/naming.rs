@@ -509,7 +509,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// Queries for the service cannot be served yet.
-    pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
+    pub(crate) fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
         self.readiness.check_instances_readable()?;
         self.check_service_loaded(service)
     }

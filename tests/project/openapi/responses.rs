@@ -332,11 +332,8 @@ async fn check_service_routes(api: &mut ValidatingClient, server: &TestServer) {
     api.call("searchInstances", "address=10.&exact=false").await;
     api.call("getServiceStats", r#"services=[["public","g","shop"]]"#)
         .await;
-    api.call(
-        "listInheritedServices",
-        "namespaceId=public&name=shop&groupName=g",
-    )
-    .await;
+    api.call("listInheritedServices", "namespaceId=child&name=cart")
+        .await;
     api.call("getServiceDependencies", "groupName=g&serviceName=shop")
         .await;
     api.call("getServiceDnsName", "groupName=g&serviceName=shop")

@@ -303,7 +303,8 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<SummaryJson<PageWithUnavailableServices<Page<FoundServiceJson>>>>();
 
     /// Lists the services that applications in a namespace get from its ancestors.
-    Get "/v3/console/rnacos/services/inherited" listInheritedServices [NAMESPACE_PARAMETERS, PAGINATION_PARAMETERS] {
+    Get "/v3/console/rnacos/services/inherited" listInheritedServices [PAGINATION_PARAMETERS] {
+        Optional "namespaceId": String, "The namespace. The default is `public`.";
         Optional "name": String, "Returns only services whose name contains this text.";
         Optional "groupName": String, "Filters by group.";
     } => v3_json::<Page<InheritedServiceJson>>();

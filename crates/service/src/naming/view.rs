@@ -25,7 +25,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn consumer_view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
+    pub(crate) fn consumer_view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
         self.check_service_readable(service)?;
         let view = self
             .discovery

@@ -15,15 +15,6 @@ use domain::model::NamespaceId;
 use domain::namespace::{CHAIN_LENGTH_MAX, Links};
 use engine::error::Error;
 
-/// The links of the remote registry.
-#[derive(Debug, Default)]
-pub(in crate::follow) struct RemoteLinks {
-    /// As in the latest namespace list.
-    pub(in crate::follow) listed: Links,
-    /// As listed before the latest full comparison of the configs; `None` until that has ended.
-    compared: Option<Links>,
-}
-
 impl RegistrySync {
     /// Checks that a new task can keep what the applications in its namespaces inherit.
     pub(in crate::follow) async fn check_links(

@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::follow::error::SyncError;
-use crate::follow::items::links::RemoteLinks;
 use crate::follow::items::persistent_instances::PersistentLists;
 use crate::follow::key_format::service_path;
 use domain::follow::report::PendingRemovals;
 use domain::follow::{RemovalGuard, ServiceSyncState, Sides, SyncKey};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
+use domain::namespace::Links;
 use engine::clock;
 
 /// Initial backoff before a failed copy is retried, unless the item changes first. It doubles with each
@@ -46,6 +46,15 @@ struct CopyFailure {
     failed_at: Instant,
     /// The backoff before the next attempt.
     backoff: Duration,
+}
+
+/// The links of the remote registry.
+#[derive(Debug, Default)]
+pub(in crate::follow) struct RemoteLinks {
+    /// As in the latest namespace list.
+    pub(in crate::follow) listed: Links,
+    /// As listed before the latest full comparison of the configs; `None` until that has ended.
+    pub(in crate::follow) compared: Option<Links>,
 }
 
 /// The in-memory registry sync state of the leader.
