@@ -212,6 +212,18 @@ fn export_fails_while_the_target_keeps_what_was_deleted_or_revoked() {
 }
 
 #[test]
+fn accounts_that_only_this_cluster_has_do_not_fail_an_export() {
+    let migration = Migration::start();
+    migration.new.add_user("bob", "prod:*:*", "r");
+    for flags in ["--policy overwrite --dry-run", "--policy overwrite"] {
+        let report = migration.run(0, "export nacos", flags);
+        for line in ["- user bob", "- role of-bob", "- permission of-bob"] {
+            assert!(report.contains(line), "{report}");
+        }
+    }
+}
+
+#[test]
 fn export_after_a_finish_fails_if_a_deleted_config_has_returned() {
     let migration = Migration::start();
     let Migration { new, old } = &migration;

@@ -68,7 +68,7 @@ def from_database(nacos: Registry, url: str, here: Cluster, source: Inventory, s
 def export(here: Cluster, empty: Registry, nacos: Registry, source: Inventory, lines: list[str], suite: Suite) -> None:
     """Exports into an empty Nacos, which must then hold what the first one does. `lines` are those of the import."""
     first = here.rnacos("export", "nacos", empty.url, "--json", remote=empty).json
-    failed = [row for row in other_than(first, "created", "equal") if not needs_user(row)]
+    failed = other_than(first, "created", "equal")
     suite.expect(not failed and not first["differing"], f"the export: {failed[:5]}, differing {first['differing']}")
     # No API takes the hash of a password. So the manual says to create the users, and to export again.
     passwords = {user: password for user, (password, _) in company.USERS.items()} | {ADMIN: here.api.password}

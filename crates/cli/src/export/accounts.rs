@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use client::{AuthListKind, Client, ClientError, ServerInfo};
 use domain::access::normalize_pattern;
-use migration::item::{Permission, Role};
+use migration::item::{Item, Permission, Role};
 use migration::remote_writes;
 use migration::report::{ItemImportResult, Outcome};
 use serde_json::Value;
@@ -42,8 +42,31 @@ impl Accounts {
         }
     }
 
-    pub(super) fn has_user(&self, name: &str) -> bool {
+    /// Returns why an account cannot be exported before a user is created in the target, if so.
+    pub(super) fn missing_user_reason(&self, item: &Item) -> Option<&'static str> {
+        match item {
+            Item::User(user) if !self.has_user(&user.user) => Some(
+                "the user does not exist in the target, and its API does not accept password hashes; create the \
+                 user in the target",
+            ),
+            // The user list always includes the logged-in user, so an empty list means that Nacos did not return it.
+            _ if self.users.is_empty() => None,
+            Item::Role(binding) if !self.has_user(&binding.user) => {
+                Some("the user does not exist in the target; create the user, then export again")
+            }
+            Item::Permission(permission) if !self.has_role(&permission.role) => {
+                Some("no user in the target has this role; create the users, then export again")
+            }
+            _ => None,
+        }
+    }
+
+    fn has_user(&self, name: &str) -> bool {
         self.users.iter().any(|row| row["username"] == name)
+    }
+
+    fn has_role(&self, name: &str) -> bool {
+        self.added_roles.contains(name) || self.roles.iter().any(|row| row["role"] == name)
     }
 
     pub(super) async fn export_role(
@@ -56,11 +79,6 @@ impl Accounts {
             |row: &Value| row["role"] == binding.role.as_str() && row["username"] == binding.user.as_str();
         if self.roles.iter().any(is_same_binding) {
             return Ok(Outcome::Equal.into());
-        }
-        // The user list always includes the logged-in user, so an empty list means that Nacos did not return its users.
-        if !self.users.is_empty() && !self.has_user(&binding.user) {
-            let reason = "the user does not exist in the target; create the user, then export again";
-            return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
         if !dry_run {
             remote_writes::add_role(client, binding).await?;
@@ -84,15 +102,6 @@ impl Accounts {
         }
         if permission.is_regular_expression() && !self.server_info.is_rnacos() {
             let reason = "Nacos would read this resource as a regular expression, and grant other access than rnacos does";
-            return Ok(ItemImportResult::new(Outcome::Refused, reason));
-        }
-        let has_role = self.added_roles.contains(&permission.role)
-            || self
-                .roles
-                .iter()
-                .any(|row| row["role"] == permission.role.as_str());
-        if !self.users.is_empty() && !has_role {
-            let reason = "no user in the target has this role; create the users, then export again";
             return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
         let resources = self.target_resource_names(&permission.resource);

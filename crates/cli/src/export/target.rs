@@ -62,10 +62,6 @@ impl TargetRegistry {
     /// Returns the reason why the registry cannot store this kind of item, if any.
     pub(super) fn unsupported_reason(&self, item: &Item) -> Option<&'static str> {
         match item {
-            Item::User(user) if !self.accounts.has_user(&user.user) => Some(
-                "the user does not exist in the target, and its API does not accept password hashes; create the \
-                     user in the target",
-            ),
             Item::Role(_) | Item::Permission(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
@@ -81,7 +77,7 @@ impl TargetRegistry {
             Item::Resource(_) if !self.supports_ai_resources => {
                 Some("prompts and skills require Nacos 3.2 or later")
             }
-            _ => None,
+            _ => self.accounts.missing_user_reason(item),
         }
     }
 
