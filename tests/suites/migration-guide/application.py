@@ -1,6 +1,7 @@
 """An application with a real SDK. It provides one service, calls the others, and listens to a config."""
 
 import tempfile
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +10,7 @@ import naming
 from client import Client, SdkError
 from registry import GROUP
 from sdks import Sdk
-from testkit import check, eventually
+from testkit import check, eventually, wait
 
 CONFIG = "shop.properties"
 USER = "shop"
@@ -33,8 +34,11 @@ class Application:
         settings = {"servers": servers, "namespace": company.PROD, "username": USER, "password": password}
         self.call("connect", client="configs", timeoutMs=10000, **settings)
         self.call("connect", client="services", domain="naming", timeoutMs=10000, **settings)
-        self.call("listen", client="configs", dataId=CONFIG, listener=CONFIG)
-        check(self.call_registry("register", self.service, instance=self.instance), f"{self.service} did not register")
+        # The Python SDK rejects calls until its connection is ready.
+        listen = partial(self.call, "listen", client="configs", dataId=CONFIG, listener=CONFIG)
+        wait(f"{self.sdk.name} listens", listen, pause=1, retried=(SdkError,))
+        register = partial(self.call_registry, "register", self.service, instance=self.instance)
+        wait(f"{self.sdk.name} registers", register, pause=1, retried=(SdkError,))
 
     def stop(self) -> None:
         check(self.call_registry("deregister", self.service, instance=self.instance), f"{self.service} is registered")

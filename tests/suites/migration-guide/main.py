@@ -18,6 +18,7 @@ from testkit import Suite, check, equal, parallel
 IMPORT = f"rnacos import nacos {PRINTED_ADDRESS}"
 EXPORT = f"rnacos export nacos {PRINTED_ADDRESS} --policy overwrite --prune"
 FOLLOW = f"rnacos follow nacos {PRINTED_ADDRESS}"
+STATUS = "rnacos follow status"
 FINISH = "rnacos follow finish"
 # A config that is deleted between the finish and the export.
 OBSOLETE = (company.PROD, GROUP, "obsolete.properties")
@@ -52,7 +53,7 @@ class Migration:
 
     def sync(self) -> None:
         self.guide.run(FOLLOW)
-        wait("the first comparison", lambda: "configs in sync" in self.guide.run("rnacos follow status").out, pause=1)
+        wait("the first comparison", lambda: "configs in sync" in self.guide.run(STATUS).out, pause=1)
 
     def switch(self) -> None:
         self.guide.run(f"{IMPORT} --policy overwrite")
@@ -65,8 +66,9 @@ class Migration:
         self.guide.run(f"{IMPORT} --policy overwrite")
         # Nacos remembers the clients without gRPC for a while.
         wait("the finish", lambda: self.guide.attempt(FINISH).code == 0, within=180, pause=5)
-        for application in self.applications:
-            wait("the removal of the copies", lambda: not self.nacos.served(company.PROD, application.service))  # noqa: B023
+        services = [application.service for application in self.applications]
+        wait("the removal of the copies", lambda: not any(self.nacos.served(company.PROD, name) for name in services))
+        wait("the end of the sync", lambda: "not syncing" in self.guide.attempt(STATUS).text, pause=1)
         self.expect_working(self.cluster.api)
 
     def export(self) -> None:
