@@ -108,6 +108,58 @@ fn equal_content_adds_no_version_and_old_versions_are_deletable() {
 }
 
 #[test]
+fn repeated_import_keeps_local_changes_of_prompts_and_skills() {
+    let (source_dir, source) = start_node_in_temp_dir();
+    create_sample_resources(source_dir.path(), &source);
+    let (dir, node) = start_node_in_temp_dir();
+    let url = format!("http://{}", source.http_address());
+    let import = |more: &[&str]| {
+        let command = [
+            "import",
+            "nacos",
+            &url,
+            "--without-users",
+            "--policy",
+            "overwrite",
+        ];
+        run(dir.path(), &[&command[..], more].concat())
+    };
+    let move_label = |node: &Node, version: &str| {
+        let labels = format!("labels=%7B%22stable%22:%22{version}%22%7D");
+        send_request(
+            node,
+            "PUT",
+            &format!("/prompt/labels?namespaceId=test&promptKey=greeting&{labels}"),
+        );
+    };
+    import(&[]);
+
+    move_label(&node, "0.0.2");
+    send_request(
+        &node,
+        "PUT",
+        "/skills/scope?namespaceId=test&skillName=tidy&scope=PRIVATE",
+    );
+    push_skill(source_dir.path(), "Sort once more.", &["-n", "test", "--public"]);
+    for _ in 0..2 {
+        let report = import(&[]);
+        assert!(report.contains("was changed in this cluster"), "{report}");
+        let state = prompt_and_skill_state(&node);
+        assert_eq!(state[1][0]["stable"], "0.0.2", "{state}");
+        assert_eq!(state[1][3], "PRIVATE", "{state}");
+        assert_eq!(state[2], prompt_and_skill_state(&source)[2]);
+    }
+
+    import(&["--ignore-base"]);
+    assert_eq!(prompt_and_skill_state(&node), prompt_and_skill_state(&source));
+    move_label(&source, "0.0.2");
+    import(&[]);
+    assert_eq!(prompt_and_skill_state(&node), prompt_and_skill_state(&source));
+    source.stop();
+    node.stop();
+}
+
+#[test]
 fn import_and_export_include_prompts_and_skills() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();

@@ -11,7 +11,7 @@ use super::outcome::Outcome;
 use super::row_codec;
 use crate::access::{Directory, DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
-use crate::ai::prompts_and_skills::AiResourceWrite;
+use crate::ai::prompts_and_skills::{self, AiResourceWrite};
 use crate::config::change::VersionsAfterChange;
 use crate::config::{
     ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
@@ -74,6 +74,15 @@ impl Record {
     /// Returns the address of the registry from which an import has copied the account; empty if it named none.
     pub fn import_source(&self) -> Option<&str> {
         self.detail.strip_prefix(Record::IMPORTED_DETAIL_PREFIX)
+    }
+
+    /// Whether the row records a change of this prompt or skill, other than its deletion.
+    pub fn is_change_of(&self, key: &prompts_and_skills::Key) -> bool {
+        let action = match key.kind {
+            prompts_and_skills::Kind::Prompt => Action::PromptChange,
+            prompts_and_skills::Kind::Skill => Action::SkillChange,
+        };
+        self.action == action.name() && self.target == resource_target(key)
     }
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
@@ -410,11 +419,15 @@ fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
         (Skill, Some(_)) => Action::SkillChange,
         (Skill, None) => Action::SkillDelete,
     };
+    (action, resource_target(&put.key))
+}
+
+fn resource_target(key: &prompts_and_skills::Key) -> String {
     let resource = Resource {
-        name: Some(&put.key.name),
-        ..Resource::all_in_namespace(Kind::Ai, put.key.namespace.as_str())
+        name: Some(&key.name),
+        ..Resource::all_in_namespace(Kind::Ai, key.namespace.as_str())
     };
-    (action, resource.to_string())
+    resource.to_string()
 }
 
 fn describe_secret_edit(id: &SecretId, edit: &SecretEdit) -> (Action, String) {

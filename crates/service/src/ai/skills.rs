@@ -361,6 +361,11 @@ impl AiResources {
             .and_then(|here| here.differing_properties(copy, md5)))
     }
 
+    /// Whether this cluster has the prompt or skill.
+    pub(crate) fn exists(&self, key: &Key) -> bool {
+        self.applied.find(key).is_some()
+    }
+
     /// Reports what an operator has withdrawn in this cluster, and the import of `copy` would give to clients again.
     pub(crate) fn reverted_withdrawal(&self, copy: &ExportedAiVersion) -> Option<String> {
         self.applied
@@ -514,7 +519,8 @@ fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> 
     }
 }
 
-fn remote_version_key(copy: &ExportedAiVersion) -> Result<Key> {
+/// The key of the prompt or skill that a remote version belongs to.
+pub(crate) fn remote_version_key(copy: &ExportedAiVersion) -> Result<Key> {
     resource_key(
         copy.kind,
         &super::store::parse_namespace(Some(&copy.namespace))?,
