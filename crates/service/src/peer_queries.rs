@@ -42,6 +42,9 @@ pub(super) struct SecretListenerPermissionQuery {
     pub(super) secrets: domain::model::SecretPins,
     /// Kind, format version and expression of a gray rule. Only the listeners that it matches are checked.
     pub(super) rule: Option<[String; 3]>,
+    /// The ancestor that has the secrets, if the listeners are about to inherit its config.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source: Option<String>,
 }
 
 /// A client's config read, as a lagging node sends it to a peer.

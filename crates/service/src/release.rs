@@ -123,6 +123,7 @@ impl Releases {
                 .await?;
         }
         if self.state.has_used_links() {
+            Box::pin(self.check_ended_overrides(caller, &release, &mut result.warnings)).await?;
             result
                 .warnings
                 .extend(self.inheritance_warnings(caller, &release));

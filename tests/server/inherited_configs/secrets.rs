@@ -3,7 +3,7 @@
 use serde_json::json;
 use support::http::{HttpResponse, build_zip};
 
-use super::{Family, PARENT_ROUTE, assert_rejected, expect_notification, listen, md5, query, v3_key};
+use super::{Family, PARENT_ROUTE, assert_rejected, expect_notification, listen, md5, query, v1_key, v3_key};
 
 const STORED: &str = "password=${rnacos.secret.db}";
 const VALUE: &str = "marked-value-Zq81";
@@ -193,5 +193,34 @@ async fn copied_reference_needs_secret_in_child() {
         family.read_as(&token, "ann", "a").await.as_deref(),
         Ok("password=value-of-ann")
     );
+    family.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn end_of_override_is_rejected_if_its_listener_would_be_denied() {
+    let family = Family::start_with_secret().await;
+    let owner = family.create_user("owner", &CHILD_PERMISSIONS).await;
+    let app = family.create_user("app", &APPLICATION_PERMISSIONS).await;
+    family.publish("ann", "a", "password=local").await;
+    let mut allowed = family.server.client().await.with_token(&app);
+    assert!(!listen(&mut allowed, "ann", "a", "password=local").await);
+    family.delete("ann", "a").await;
+
+    // The listeners of a descendant count too.
+    family.publish("dev", "a", "password=local").await;
+    let mut denied = family.server.client().await.with_token(&owner);
+    assert!(!listen(&mut denied, "ann", "a", "password=local").await);
+    let request = v1_key("dev", "a");
+    let response = family.send("DELETE", "/v1/cs/configs", &request).await;
+    assert_rejected(&response, 400, "listeners of common/g/a would be denied");
+    assert_rejected(&response, 400, "owner@");
+    assert_eq!(
+        family.read_as(&owner, "ann", "a").await.as_deref(),
+        Ok("password=local")
+    );
+
+    let forced = format!("{request}&force=true");
+    family.send("DELETE", "/v1/cs/configs", &forced).await.assert_ok();
+    assert_eq!(family.read_as(&owner, "ann", "a").await, Err(403));
     family.server.close().await;
 }

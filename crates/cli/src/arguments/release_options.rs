@@ -18,7 +18,7 @@ pub(crate) struct ApprovalFlags {
     /// history.
     #[arg(long, value_name = "REASON", value_parser = NonEmptyStringValueParser::new(), conflicts_with_all = ["propose", "at"])]
     pub(crate) emergency: Option<String>,
-    /// Add a reference to a secret even if current listeners of the config may not read the secret.
+    /// Make the change even if current listeners of the config may not read the secrets that it then uses.
     #[arg(long)]
     pub(crate) force: bool,
 }

@@ -1,16 +1,47 @@
-//! Warns of the effects that a release has through the links between namespaces.
+//! Checks and warns of the effects that a release has through the links between namespaces.
 
 use std::collections::BTreeSet;
 
 use super::{Release, Releases, config_display_name};
 use crate::base::caller::{Caller, Identity};
+use crate::peer_queries::SecretListenerPermissionQuery;
 use domain::config::batch::{BatchStep, BatchStepOperation};
 use domain::model::ConfigKey;
+use engine::error::Result;
 
 /// Maximum number of namespaces that a warning names. Additional ones are only counted.
 const NAMED_NAMESPACES_MAX: usize = 10;
 
 impl Releases {
+    /// Rejects the deletion of an override if its listeners may not read the secrets of the config that they would
+    /// inherit. They would get no more changes, and fail at their next start.
+    pub(super) async fn check_ended_overrides(
+        &self,
+        caller: &Caller,
+        release: &Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        if caller.release_options.is_forced || caller.identity == Identity::RegistrySync {
+            return Ok(());
+        }
+        for step in &release.steps {
+            let key = step.key();
+            let is_deletion =
+                matches!(step.change, BatchStepOperation::Remove(_)) && step.gray_name().is_none();
+            if !is_deletion || self.state.get(key).is_none() {
+                continue;
+            }
+            let Some(inherited) = self.state.inherited_stable_version(key) else {
+                continue;
+            };
+            if !inherited.attributes.secret_versions.is_empty() {
+                let check = SecretListenerPermissionQuery::for_end_of_override(key, &inherited);
+                self.resolver.check_listeners(check, warnings).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// The warnings about overrides and shared configs. Imports, the sync and rotations get none.
     pub(super) fn inheritance_warnings(&self, caller: &Caller, release: &Release) -> Vec<String> {
         if release.is_copy || release.is_rotation || caller.identity == Identity::RegistrySync {

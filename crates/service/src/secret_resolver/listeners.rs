@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::SecretResolver;
 use crate::access::{AccessDenied, ApiArea, Credentials};
 use crate::peer_queries::{PeerQuery, SecretListenerPermissionQuery};
-use domain::config::Publish;
 use domain::config::{Client, ClientConfigVersion, GrayRule, RuleKind, VersionSelector};
+use domain::config::{Entry, Publish};
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::{ConfigKey, Md5, NamespaceId, Reason, SecretPins};
 use domain::secret::SecretReader;
@@ -69,6 +69,15 @@ impl SecretListenerPermissionQuery {
             data_id: key.data_id().to_owned(),
             secrets: names.map(|name| (name.to_owned(), 0)).collect(),
             rule: None,
+            source: None,
+        }
+    }
+
+    /// Creates a permission check for the listeners of an override, which get `inherited` once it is deleted.
+    pub(crate) fn for_end_of_override(key: &ConfigKey, inherited: &Entry) -> SecretListenerPermissionQuery {
+        SecretListenerPermissionQuery {
+            source: Some(inherited.key.public_namespace().to_owned()),
+            ..SecretListenerPermissionQuery::new(key, inherited.attributes.secret_versions.names())
         }
     }
 
@@ -205,7 +214,10 @@ impl SecretResolver {
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         let (mut count, mut addresses) = self.denied_listeners(&check).await;
-        let name = format!("{}/{}", check.group, check.data_id);
+        let name = match &check.source {
+            Some(source) => format!("{source}/{}/{}", check.group, check.data_id),
+            None => format!("{}/{}", check.group, check.data_id),
+        };
         for (member, response) in self
             .peers
             .query::<(usize, Vec<String>)>(&PeerQuery::SecretListeners(check))
@@ -251,6 +263,10 @@ impl SecretResolver {
             expression: expression.as_str().into(),
             priority: 0,
         });
+        let stored_key = match &check.source {
+            Some(source) => key.in_namespace(&NamespaceId::new(source)),
+            None => key.clone(),
+        };
         let mut denied = self.push.listening_clients(&key);
         denied.retain(|listener| {
             let watcher = &listener.watcher;
@@ -258,7 +274,7 @@ impl SecretResolver {
                 .is_none_or(|rule| watcher.with_client_properties(|client| rule.matches(client)))
                 && watcher
                     .secret_reader()
-                    .is_some_and(|reader| !reader.may_read(&key, &check.secrets))
+                    .is_some_and(|reader| !reader.may_read(&stored_key, &check.secrets))
                 && !self.is_suspended(listener)
         });
         let addresses =
