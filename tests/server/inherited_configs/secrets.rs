@@ -224,3 +224,20 @@ async fn end_of_override_is_rejected_if_its_listener_would_be_denied() {
     assert_eq!(family.read_as(&owner, "ann", "a").await, Err(403));
     family.server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn config_that_had_the_value_before_the_link_can_be_edited() {
+    let family = Family::start_with_secret().await;
+    family.create_namespace("prod").await;
+    let token = family
+        .create_user("app", &["prod:*:* rw", "common:*:secret/db r"])
+        .await;
+    let publish = async |content: &str| family.publish_as(&token, "prod", "a", content, "").await;
+    publish(RESOLVED).await.assert_ok();
+    family.set_parent("prod", "common").await.assert_ok();
+
+    publish(&format!("{RESOLVED}\ntimeout=1")).await.assert_ok();
+    let added = publish(&format!("{RESOLVED}\ncopy={VALUE}")).await;
+    assert_rejected(&added, 400, "contains the value of secret db");
+    family.server.close().await;
+}

@@ -337,7 +337,7 @@ impl Releases {
         let requested = publish.secrets.iter().map(|request| request.name.as_str());
         for name in BTreeSet::from_iter(pinned_names(&own).chain(requested)) {
             let secret = SecretId::new(&publish.key.namespace_id(), name);
-            if self.adds_secret_value(caller, &publish.content, &secret, &own)? {
+            if self.adds_secret_value(caller, &publish.content, &secret, &own, &[])? {
                 return Err(Error::Invalid(format!(
                     "{config}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead"
                 )));
@@ -348,7 +348,7 @@ impl Releases {
             let inherited: Vec<_> = versions.iter().collect();
             for name in BTreeSet::from_iter(pinned_names(&inherited)) {
                 let secret = SecretId::new(&source.namespace_id(), name);
-                if self.adds_secret_value(caller, &publish.content, &secret, &inherited)? {
+                if self.adds_secret_value(caller, &publish.content, &secret, &inherited, &own)? {
                     return Err(Error::Invalid(format!(
                         "{config}: the content contains the value of secret {name} of namespace {}; create a secret in \
                          {}, and refer to it instead",
@@ -361,14 +361,16 @@ impl Releases {
         Ok(())
     }
 
-    /// Whether the content has a value of a secret more often than the stored `versions` that refer to it. Only a
-    /// secret that the caller may read is checked. Otherwise a rejection would confirm a guess.
+    /// Whether the content has a value of a secret more often than the stored `versions` that refer to it, and than
+    /// the `overrides` that hide them. Only a secret that the caller may read is checked. Otherwise a rejection would
+    /// confirm a guess.
     fn adds_secret_value(
         &self,
         caller: &Caller,
         content: &[u8],
         secret_id: &SecretId,
         versions: &[SelectedVersion],
+        overrides: &[SelectedVersion],
     ) -> Result<bool> {
         let secrets = self.state.secrets();
         let may_read = SecretAccess(&self.access).may_read(&caller.identity, secret_id);
@@ -396,7 +398,9 @@ impl Releases {
                 };
                 let versions_using_secret =
                     versions.iter().filter(|config| config.pins().get(name).is_some());
-                let stored_counts = versions_using_secret.map(|config| count_occurrences(config.content()));
+                let stored_counts = versions_using_secret
+                    .chain(overrides)
+                    .map(|config| count_occurrences(config.content()));
                 count_occurrences(content) > stored_counts.max().unwrap_or(0)
             };
             if Escape::ALL.into_iter().any(adds_escaped_value) {
