@@ -1,6 +1,7 @@
 //! Parent namespaces: the link, and the configs that a child inherits through it.
 
 mod approvals;
+mod copies;
 mod links;
 mod listeners;
 mod reads;

@@ -52,6 +52,8 @@ export const linkMessages: Record<string, string> = {
     '{1}：以下命名空间继承此配置，也会受到删除的影响：{2}',
   '{}: the content contains the value of secret {} of namespace {}; create a secret in {}, and refer to it instead':
     '{1}：内容中含有命名空间 {3} 的凭据 {2} 的值；请在 {4} 中创建凭据并改为引用它',
+  'the namespace inherits this config with other content: use the policy OVERWRITE to override it':
+    '此命名空间继承了内容不同的同名配置：要覆盖它，请使用策略 OVERWRITE',
   'this change also reaches these namespaces: {}': '这次变更还会作用于以下命名空间：{1}',
   'namespace {} inherits from {}, but only its own configs are included':
     '命名空间 {1} 继承自 {2}，但这里只包含它自己的配置',

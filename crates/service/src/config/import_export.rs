@@ -406,6 +406,18 @@ impl Configs {
         if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
         }
+        if target.policy != ImportConflictPolicy::Overwrite
+            && self.differs_from_inherited(&target_key(&about, target), content.as_bytes())
+        {
+            if target.policy == ImportConflictPolicy::Skip {
+                return ItemOutcome::Exists;
+            }
+            return ItemOutcome::Refused(Error::Conflict(
+                "the namespace inherits this config with other content: use the policy OVERWRITE to override it"
+                    .to_owned(),
+            ));
+        }
+
         let mut base_md5 = None;
         if let Some(original) = original {
             let confirmed = Arc::clone(&target.confirmed_keys);

@@ -213,11 +213,18 @@ impl Planner<'_> {
             ));
         }
         let target = self.configs.state.get(&selected.target);
-        if self.request.only_new && target.is_some() {
+        let exists = target.is_some()
+            || self
+                .configs
+                .differs_from_inherited(&selected.target, &source.content);
+        if self.request.only_new && exists {
             return Ok(with_reason(item, PromotionAction::Skip, PromotionReason::Exists));
         }
 
-        let promoted = self.merge(selected, &source, target.as_deref())?;
+        let served = target
+            .clone()
+            .or_else(|| self.configs.inherited_merge_target(&selected.target));
+        let promoted = self.merge(selected, &source, served.as_deref())?;
         let listed = |mut keys: Vec<String>| {
             keys.truncate(LISTED_KEYS_MAX);
             keys

@@ -70,6 +70,20 @@ pub(super) fn reason_code(reason: HoldReason) -> PromotionReason {
 }
 
 impl Configs {
+    /// Whether a first override with this content would change what the applications of a child get. A copy that must
+    /// not replace existing configs does not do that either.
+    pub(in crate::config) fn differs_from_inherited(&self, key: &ConfigKey, content: &[u8]) -> bool {
+        let inherited = self.state.inherited_stable_version(key);
+        inherited.is_some_and(|inherited| *inherited.content != *content)
+    }
+
+    /// The inherited config whose environment-specific values a first override keeps. A link grants no access to a
+    /// config that uses secrets, so such a config provides no values.
+    pub(super) fn inherited_merge_target(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
+        let inherited = self.state.inherited_stable_version(key);
+        inherited.filter(|inherited| inherited.attributes.secret_versions.is_empty())
+    }
+
     /// The content that a clone of `source` gets, if it replaces `target`.
     ///
     /// # Errors
@@ -82,6 +96,7 @@ impl Configs {
         confirmed: Arc<Marks>,
     ) -> Result<String> {
         let marks = self.marks_between(&source.key.namespace_id(), &target_key.namespace_id())?;
+        let target = target.or_else(|| self.inherited_merge_target(&target_key));
         let promoted = run_blocking(move || {
             let text = target
                 .as_ref()
