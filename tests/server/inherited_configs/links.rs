@@ -193,3 +193,15 @@ async fn link_needs_feature_level_9() {
     assert_eq!(namespaces.as_array().map(Vec::len), Some(1));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_child_gives_its_user_no_existing_configs() {
+    let family = Family::start().await;
+    family.publish("payments", "a", "private").await;
+    let bob = family.create_user("bob", &["dev:*:* r"]).await;
+    let request = "namespaceId=payments&parent=dev&username=bob";
+    let response = family.send("POST", CHILDREN_ROUTE, request).await;
+    assert_rejected(&response, 409, "already has configs");
+    assert_eq!(family.read_as(&bob, "payments", "a").await, Err(403));
+    family.server.close().await;
+}

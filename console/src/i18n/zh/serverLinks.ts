@@ -36,6 +36,8 @@ export const linkMessages: Record<string, string> = {
     '用户 {1} 不存在或已锁定：请运行 `rnacos user ls` 查看用户',
   'user {} may not read everything that {} would inherit: grant read permission for namespace {} first':
     '用户 {1} 无权读取 {2} 将继承的全部内容：请先授予命名空间 {3} 的读权限',
+  'namespace {} already has configs that user {} may not read: choose another namespace ID, or grant read permission for it first':
+    '命名空间 {1} 中已有用户 {2} 无权读取的配置：请换一个命名空间 ID，或先授予它的读权限',
   'role {} already has other users or permissions: delete it, or choose another namespace ID':
     '角色 {1} 已有其他用户或权限：请删除该角色，或换一个命名空间 ID',
   '{}: this overrides the config of namespace {}, so its later changes do not reach {}':

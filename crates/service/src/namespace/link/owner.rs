@@ -36,11 +36,11 @@ impl Services {
         }
 
         let parent = &link.parent;
-        let may_read_all = |kind| {
-            let all = Resource::all_in_namespace(kind, parent.as_str());
+        let may_read_all = |kind, namespace: &NamespaceId| {
+            let all = Resource::all_in_namespace(kind, namespace.as_str());
             directory.permits_action(directory.user_roles(user), &all, Action::Read)
         };
-        if !may_read_all(Kind::Config) || (link.services && !may_read_all(Kind::Naming)) {
+        if !may_read_all(Kind::Config, parent) || (link.services && !may_read_all(Kind::Naming, parent)) {
             return Err(Error::Invalid(format!(
                 "user {user} may not read everything that {id} would inherit: grant read permission for namespace \
                  {parent} first"
@@ -58,6 +58,15 @@ impl Services {
         if has_other_use {
             return Err(Error::Conflict(format!(
                 "role {role} already has other users or permissions: delete it, or choose another namespace ID"
+            )));
+        }
+
+        // A namespace that was never created, or was deleted, can have the configs of another team.
+        let has_configs = self.namespaces.with_configs().contains(id);
+        if has_configs && !may_read_all(Kind::Config, id) {
+            return Err(Error::Conflict(format!(
+                "namespace {id} already has configs that user {user} may not read: choose another namespace ID, or \
+                 grant read permission for it first"
             )));
         }
         Ok(role)
