@@ -281,6 +281,14 @@ fn override_starts_from_inherited_content_and_ends_with_diff() {
 }
 
 #[test]
+fn edited_override_keeps_inherited_type() {
+    let server = server_with_child();
+    server.run_ok("config put limits one -n common --type yaml");
+    server.run_ok("PATH=/usr/bin:/bin EDITOR=sed\t-i\ts/1/7/ config edit limits -n prod");
+    assert_contains(&server.run_ok("config ls limits -n prod"), &["yaml"]);
+}
+
+#[test]
 fn deletion_of_child_says_that_link_ends() {
     let server = server_with_child();
     let question = run_until_confirmation(&server, "namespace rm prod");

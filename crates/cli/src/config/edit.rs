@@ -192,6 +192,11 @@ async fn publish_if_unchanged(
         return Err(ClientError::Conflict("the config was modified concurrently".into()).into());
     }
     let mut attributes = current.map(|current| current.attributes).unwrap_or_default();
+    if base_config.is_none()
+        && let Some(inherited) = config_of_ancestor(&mut context.client, config_key(name)).await?
+    {
+        attributes.kind = inherited.kind;
+    }
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
