@@ -40,6 +40,39 @@ async fn repeated_start_keeps_the_namespaces_and_widening_needs_a_confirmation()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn dropping_a_namespace_needs_a_confirmation_and_counts_as_its_finish() {
+    let nacos = MockNacos::start();
+    nacos.publish("g", "db", "current");
+    let server = TestServer::start_open().await;
+    let start = async |more: &str| server.post(SYNC_PATH, &format!("url={}{more}", nacos.url)).await;
+    start("").await.assert_ok();
+    wait_until("the config is copied", async || {
+        read_config(&server, "g", "db").await.is_some()
+    })
+    .await;
+
+    let refused = start("&namespaces=dev").await;
+    assert!(refused.body.contains("need a confirmation"), "{}", refused.body);
+    start("&namespaces=dev&confirmed=true").await.assert_ok();
+    wait_until("the narrower sync has compared both sides", async || {
+        let status = sync_status(&server).await;
+        status["namespaces"] == json!(["dev"]) && status["configs"] == 0
+    })
+    .await;
+
+    nacos.publish("g", "db", "restored");
+    start("&namespaces=").await.assert_ok();
+    wait_until("the config is undecided", async || {
+        sync_status(&server).await["undecided"]
+            .to_string()
+            .contains("public/g/db")
+    })
+    .await;
+    assert_eq!(read_config(&server, "g", "db").await.as_deref(), Some("current"));
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn services_under_the_empty_namespace_prevent_the_sync_of_public() {
     let nacos = MockNacos::start();
     nacos.state().services_without_namespace = vec!["DEFAULT_GROUP@@payment".to_owned()];

@@ -110,6 +110,8 @@ export const registry: Record<string, string> = {
     '来源中不存在，但来源可能是另一个注册中心或较旧的副本；仅在确认是有意删除时，才运行 `{1}`',
   'the prompt or skill was changed in this cluster since it was copied; repeat any change of the source here, or use --ignore-base --policy overwrite to replace it':
     '该提示词或技能在复制后已在本集群中修改；请在此重做来源的修改，或使用 --ignore-base --policy overwrite 将其替换',
+  'namespace {} will no longer be synced, so its applications lose the providers and changes of the other side; to keep it, add it to the list of namespaces':
+    '命名空间 {1} 将不再同步，其中的应用将失去另一侧的提供者和变更；如需保留，请将其加入命名空间列表',
   'was copied from the source, which no longer has it; remove it with `{}`':
     '复制自来源，而来源中已不存在；请用 `{1}` 将其删除',
   'was deleted in the source, but changed in this cluster; to remove it, run `{}`':

@@ -18,11 +18,9 @@ pub(super) fn confirmation_text(preview: &Preview, registry: &str) -> Option<Str
             format_count(counts.remote, "item")
         ));
     }
-    if preview
-        .there
-        .iter()
-        .any(|write| write.needs_confirmation && write.action == "delete")
-    {
+    if preview.there.iter().any(|write| {
+        write.needs_confirmation && write.action == "delete" && write.item.starts_with("config ")
+    }) {
         lines.push(
             "If you deleted a trial import in this cluster, start with --ignore-base instead.".to_owned(),
         );

@@ -100,7 +100,7 @@ impl RegistryBaseStore {
         .await
     }
 
-    async fn namespaces_with_bases(self: &Arc<Self>) -> Result<BTreeSet<NamespaceId>> {
+    pub(in crate::follow) async fn namespaces_with_bases(self: &Arc<Self>) -> Result<BTreeSet<NamespaceId>> {
         let bases = self.load(vec![SyncKeyRange::All]).await?;
         Ok(bases.keys().map(SyncKey::namespace_id).collect())
     }

@@ -33,6 +33,8 @@ pub(in crate::follow) struct InitialComparison {
     pub(in crate::follow) distrusted: Option<Vec<SyncKey>>,
     /// The items whose remote version must not be copied, such as those that have changed after a finish.
     pub(in crate::follow) distrusted_items: Vec<SyncKey>,
+    /// Whether the running migration syncs namespaces with data that the new task leaves out.
+    pub(in crate::follow) drops_namespaces: bool,
 }
 
 /// Compares both registries, and writes nothing.
@@ -115,6 +117,10 @@ pub(in crate::follow) async fn preview(
         }
         keys.push(item.key);
     }
+    let dropped = dropped_namespaces(&worker).await?;
+    for id in &dropped {
+        preview_dropped_namespace(id, &mut preview);
+    }
     preview.there.sort_unstable();
     preview.here.sort_unstable();
     Ok(InitialComparison {
@@ -126,7 +132,36 @@ pub(in crate::follow) async fn preview(
         remote_configs: remote_listing,
         distrusted: is_restored.then_some(keys),
         distrusted_items,
+        drops_namespaces: !dropped.is_empty(),
     })
+}
+
+/// The namespaces with data that the running migration syncs, and that the task of `worker` leaves out.
+async fn dropped_namespaces(worker: &SyncWorker) -> Result<BTreeSet<NamespaceId>> {
+    let follow = &worker.dependencies.follow;
+    let Some(running) = follow.state.sync_task().filter(|task| task.is_active_migration()) else {
+        return Ok(BTreeSet::new());
+    };
+    let bases = RegistryBaseStore::of_task(follow, &running);
+    let mut namespaces = bases.namespaces_with_bases().await?;
+    namespaces.extend(worker.list_local_services().keys().map(ServiceKey::namespace_id));
+    namespaces.retain(|id| running.includes_namespace(id) && !worker.task.includes_namespace(id));
+    Ok(namespaces)
+}
+
+/// The sync of the namespace ends without the checks of a finish, so an operator must confirm that.
+fn preview_dropped_namespace(id: &NamespaceId, preview: &mut Preview) {
+    preview.warnings.push(format!(
+        "namespace {id} will no longer be synced, so its applications lose the providers and changes of the other \
+         side; to keep it, add it to the list of namespaces"
+    ));
+    let write = PlannedWrite {
+        item: format!("instance copies in namespace {id}"),
+        action: "delete".into(),
+        is_conflict: false,
+        needs_confirmation: true,
+    };
+    preview.add(SyncSide::Remote, write);
 }
 
 /// Fails if a migration of `public` begins while Nacos has services under the empty namespace. Their applications

@@ -76,6 +76,7 @@ impl SyncDependencies {
                     remote_configs: configs,
                     distrusted,
                     distrusted_items,
+                    drops_namespaces,
                 } = Box::pin(preview(&self, &task, options)).await?;
                 check_confirmation(&planned, options)?;
                 let url = task.redacted_url();
@@ -112,6 +113,12 @@ impl SyncDependencies {
                 RegistryBaseStore::new(&self.follow, address)
                     .distrust_items(distrusted_items)
                     .await?;
+                // The records have no effect in the namespaces that stay in the sync.
+                if let Some(running) = self.follow.state.sync_task().filter(|_| drops_namespaces) {
+                    RegistryBaseStore::of_task(&self.follow, &running)
+                        .record_finish(&running)
+                        .await?;
+                }
             }
             self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
         })
