@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::finish_records::is_finish_record;
 use super::registries::{BaseSelection, RegistryAddress};
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::unexpected_outcome_error;
+use crate::follow::key_format::is_finish_record;
 use crate::follow::{RegistrySync, SyncEdit, SyncKey, SyncTask};
 use domain::follow::ANY_REVISION;
 use domain::follow::{ItemBase, KnownBases, KnownRegistry, RegistryId, SyncGuard, SyncKeyRange};

@@ -13,16 +13,13 @@ use std::sync::Arc;
 
 use super::bases::RegistryBaseStore;
 use crate::base::blocking::read_storage;
+use crate::follow::key_format::{finish_record_key, is_finish_record};
 use crate::follow::{SyncKey, SyncTask};
 use domain::follow::{ANY_REVISION, ItemBase, KnownBases, RegistryId, SyncKeyRange};
 use domain::injected_bugs::{self, ServerBug};
 use domain::kinds::Action;
-use domain::model::{ConfigKey, NamespaceId};
+use domain::model::NamespaceId;
 use engine::error::Result;
-use migration::item::MARKER_CONFIG;
-
-/// A record has the key of a gray version of the marker config, with this name.
-const RECORD_NAME: &str = "finished";
 
 impl RegistryBaseStore {
     /// Records the finish for each namespace of `task`.
@@ -40,7 +37,9 @@ impl RegistryBaseStore {
             is_distrusted: true,
             ..ItemBase::default()
         };
-        let updates = namespaces.iter().map(|id| (record_key(id), record.clone()));
+        let updates = namespaces
+            .iter()
+            .map(|id| (finish_record_key(id), record.clone()));
         self.store(updates.collect()).await.map(drop)
     }
 
@@ -63,7 +62,9 @@ impl RegistryBaseStore {
         if namespaces.is_empty() {
             return Ok(namespaces);
         }
-        let ranges = namespaces.iter().map(|id| SyncKeyRange::One(record_key(id)));
+        let ranges = namespaces
+            .iter()
+            .map(|id| SyncKeyRange::One(finish_record_key(id)));
         self.read_finish_records(ranges.collect()).await
     }
 
@@ -122,14 +123,4 @@ impl RegistryBaseStore {
         })
         .await
     }
-}
-
-/// Whether a key is that of a record, and not of an item.
-pub(super) fn is_finish_record(key: &SyncKey) -> bool {
-    matches!(key, SyncKey::Gray(..)) && *key == record_key(&key.namespace_id())
-}
-
-fn record_key(namespace: &NamespaceId) -> SyncKey {
-    let (_, group, data_id) = MARKER_CONFIG;
-    SyncKey::Gray(ConfigKey::new(namespace, group, data_id), RECORD_NAME.into())
 }
