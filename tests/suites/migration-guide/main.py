@@ -9,7 +9,7 @@ from pathlib import Path
 import company
 import languages
 import testkit
-from application import CONFIG, Application
+from application import CONFIG, USER, Application
 from guide import PRINTED_ADDRESS, Guide
 from nodes import Cluster
 from registry import GROUP, Registry, wait
@@ -39,10 +39,12 @@ class Migration:
     def start_on_nacos(self) -> None:
         company.namespaces(self.nacos)
         company.accounts(self.nacos)
+        # Nacos checks the long polls of the Python SDK 0.1 against the default namespace, which this role may read.
+        self.nacos.json("POST", self.nacos.route("/auth/roles", "/auth/role"), role="shop-readers", username=USER)
         self.nacos.publish(*OBSOLETE, "obsolete=true")
         self.publish(self.nacos)
         # Nacos applies new permissions when it renews its cache.
-        user = Registry(self.nacos.url, "shop", company.USERS["shop"][0], self.nacos.major)
+        user = Registry(self.nacos.url, USER, company.USERS[USER][0], self.nacos.major)
         wait("the permissions of the applications", lambda: user.config(company.PROD, GROUP, CONFIG))
         parallel(lambda application: application.start(self.nacos_addresses), self.applications)
         self.expect_working(self.nacos)
