@@ -17,17 +17,18 @@ class App(Sdk):
     # Directory in `apps/`, if it is not the name, and additional arguments for Maven.
     source = ""
     maven_arguments: tuple[str, ...] = ()
-    uses_line_protocol = True
+    # The Java files besides `Application.java`, relative to `apps/`.
+    more_sources: tuple[str, ...] = ("LineProtocol.java",)
 
     def sources(self):
         source = APPS / (self.source or self.name)
-        return [source / "pom.xml", source / "Application.java", APPS / "LineProtocol.java"]
+        return [source / "pom.xml", source / "Application.java", *(APPS / name for name in self.more_sources)]
 
     def build(self):
         pom, *files = self.sources()
         self.copy_dependencies(pom, *self.maven_arguments)
         options = ["-parameters", "-d", self.folder / "classes", "-cp", self.folder / "lib/*"]
-        self.run("javac", *options, *(files if self.uses_line_protocol else files[:1]))
+        self.run("javac", *options, *files)
 
     def in_namespace(self, command: list[str], namespace: str) -> list[str]:
         """Changes the command of `start` so that the application runs in this namespace."""
@@ -86,8 +87,8 @@ class SpringJdbc(Spring):
 class Dubbo(App):
     domains = ("app", "child-app", "child-dubbo")
     configured = False
-    # Dubbo has its own JSON library.
-    uses_line_protocol = False
+    # Dubbo has its own JSON library, so it does not use `LineProtocol.java`.
+    more_sources = ("dubbo/Greeter.java",)
 
     def start(self, scratch, role, name, service, servers):
         registry = f"nacos://{servers[0]}"

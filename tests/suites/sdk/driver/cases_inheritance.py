@@ -11,7 +11,7 @@ from testkit import check, equal
 # How often a local provider starts and stops.
 SWITCHES = 20
 # The config in which Dubbo lists the applications that provide an interface.
-MAPPING = {"dataId": "app.Application$Greeter", "group": "mapping"}
+MAPPING = {"dataId": "app.Greeter", "group": "mapping"}
 # With these options, a Dubbo consumer finds providers only through the mapping.
 APPLICATION_DISCOVERY = [
     "-Ddubbo.application.register-mode=instance",

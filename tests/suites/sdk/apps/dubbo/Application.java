@@ -22,11 +22,6 @@ public final class Application {
     private static final Gson JSON = new Gson();
     private static final PrintStream OUT = System.out;
 
-    /** Interface that the provider offers and the consumer calls. */
-    public interface Greeter {
-        String greet();
-    }
-
     public static void main(String[] arguments) {
         System.setOut(System.err); // Dubbo's log must not be mixed with the line protocol.
         boolean provides = arguments[0].equals("provider");
