@@ -16,6 +16,7 @@ const SHOWN = [
     'ai/entry_copy.rs',
     'ai/prompts_and_skills.rs',
     'ai/skill.rs',
+    'api/links.rs',
     'application_data.rs',
     'archive',
     'config',

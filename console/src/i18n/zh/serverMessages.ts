@@ -596,8 +596,8 @@ export const server: Record<string, string> = {
     'md5 列表明，此文件中的反斜杠不是转义字符',
   '{} has the unknown type {}; use text, json, xml, yaml, html, properties or toml':
     '{1} 的类型 {2} 未知：请使用 text、json、xml、yaml、html、properties 或 toml',
-  'unsupported SQL at `{}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`':
-    '不支持 `{1}` 处的 SQL：请删除该语句，或先将文件加载到 MySQL，再使用 `rnacos import mysql`',
+  'unsupported SQL at `{}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`; {}':
+    '不支持 `{1}` 处的 SQL：请删除该语句，或先将文件加载到 MySQL，再使用 `rnacos import mysql`；{2}',
   'a value must be an integer': '取值必须是整数',
   'the encoding of a value is not UTF-8; convert the file, or dump with --default-character-set=utf8mb4':
     '取值不是 UTF-8 编码：请转换文件编码，或在导出时加上 --default-character-set=utf8mb4',
