@@ -1,5 +1,7 @@
 //! The writes of the administrator and the providers. Each updates the model.
 
+use std::time::Duration;
+
 use proto::nacos::naming::{self, InstanceRequest, PersistentInstanceRequest};
 use rand::RngExt as _;
 use serde_json::{Value, json};
@@ -365,8 +367,9 @@ impl Run {
 
     /// Registers the ephemeral instances of a host over a new connection.
     pub(super) async fn reconnect_provider(&mut self, host: usize) -> Checked {
-        let provider = self.connect_provider().await?;
-        let _previous = std::mem::replace(&mut self.providers[host], provider);
+        self.providers[host] = self.connect_provider().await?;
+        // An SDK closes its old connection first. Otherwise the server would take the two for separate owners.
+        tokio::time::sleep(Duration::from_millis(20)).await;
         for (address, instance) in self.model.instances.clone() {
             if address.host == host && !self.model.is_persistent(address) {
                 self.send_instance("registerInstance", address, instance).await?;
