@@ -192,7 +192,8 @@ fn import_and_export_include_prompts_and_skills() {
             "POST",
             "/prompt/offline?namespaceId=test&promptKey=greeting&version=0.0.2",
         );
-        assert_eq!(copy_with(&[])["counts"]["kept"], 1, "{command:?}");
+        let skipping = copy_with(&["--policy", "skip"]);
+        assert_eq!(skipping["counts"]["kept"], 1, "{command:?}");
         if command[0] == "import" {
             assert_eq!(copy_with(&["--policy", "overwrite"])["counts"]["kept"], 1);
         }

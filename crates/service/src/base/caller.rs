@@ -47,7 +47,7 @@ pub struct Caller {
     pub authorization: Option<Authorization>,
     /// The condition and the new sync base for the next write of an import or the registry sync, which takes it.
     pub sync_guard: Option<Arc<Mutex<Option<SyncGuard>>>>,
-    /// The address of the source, if an import writes a user, role, permission, prompt or skill.
+    /// The address of the source, if the write is a user, role or permission of an import.
     pub account_source: Option<Arc<str>>,
 }
 

@@ -7,13 +7,15 @@ use super::ai_entries::kept;
 use super::{ImportOptions, ImportStep, Importer, ItemImportResult, Outcome};
 use crate::ai::skills::remote_version_key;
 use crate::base::blocking::read_storage;
-use crate::base::caller::{Caller, Identity};
-use crate::follow::RegistryAddress;
+use crate::base::caller::Identity;
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompts_and_skills::Key;
 use domain::model::Md5;
-use domain::state::{ReadError, Reader, Record};
+use domain::state::{ReadError, Reader};
 use engine::error::{AiRejection, Error, Result};
+
+/// The reason in the audit row of an import. Stored rows have it, so it must not change.
+const IMPORT_MARK: &str = "imported from another registry";
 
 const CHANGED_HERE_REASON: &str = "the prompt or skill was changed in this cluster since it was copied; repeat any \
     change of the source here, or use --ignore-base --policy overwrite to replace it";
@@ -53,11 +55,10 @@ impl Importer {
         };
 
         // The mark of an import says that the resource has no local change, so adding a version to a changed one sets none.
-        let source = options.registry.as_ref().map(RegistryAddress::address);
-        let caller = Caller {
-            account_source: source.filter(|_| !is_changed_here).map(Into::into),
-            ..options.caller.clone()
-        };
+        let mut caller = options.caller.clone();
+        if !is_changed_here {
+            IMPORT_MARK.clone_into(&mut caller.release_options.reason);
+        }
         match self
             .sync
             .resources
@@ -99,7 +100,7 @@ fn is_changed_since_copy(state: &Reader, key: &Key) -> std::result::Result<bool,
         if !row.is_change_of(key) {
             return ControlFlow::Continue(());
         }
-        if row.reason.starts_with(Record::IMPORTED_DETAIL_PREFIX) {
+        if row.reason.ends_with(IMPORT_MARK) {
             is_changed = has_later_change;
             return ControlFlow::Break(());
         }

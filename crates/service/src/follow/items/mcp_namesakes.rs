@@ -10,9 +10,10 @@ use crate::follow::RegistrySync;
 use crate::follow::error::Result;
 use crate::follow::key_format::config_path;
 use crate::follow::loops::worker::SyncWorker;
-use domain::ai::mcp::MCP_SUMMARY_GROUP;
+use domain::ai::entries::EntryPart;
+use domain::ai::mcp::{MCP_SUMMARY_GROUP, parse_summary_data_id};
 use domain::follow::{ItemWrite, SyncKey};
-use domain::model::NamespaceId;
+use domain::model::{ConfigKey, NamespaceId};
 
 impl RegistrySync {
     /// Names the MCP servers of some namespaces that the last comparison on this node has skipped.
@@ -30,6 +31,17 @@ impl SyncWorker {
     pub(super) fn forget_mcp_namesakes(&self, is_listed: impl Fn(&SyncKey) -> bool) {
         let mut skipped = self.dependencies.follow.mcp_namesakes.lock();
         skipped.retain(|key, _| is_listed(&SyncKey::Config(key.clone())));
+    }
+
+    /// Whether a config belongs to a skipped server, so that only one side is expected to have it.
+    pub(in crate::follow) fn is_part_of_mcp_namesake(&self, key: &ConfigKey) -> bool {
+        let is_its_summary = |summary: &ConfigKey| {
+            let id = parse_summary_data_id(summary.data_id());
+            summary.namespace_id() == key.namespace_id()
+                && id.is_some_and(|id| key.data_id().starts_with(&format!("{id}-")))
+        };
+        let skipped = self.dependencies.follow.mcp_namesakes.lock();
+        EntryPart::is_possible_in(key.group()) && skipped.keys().any(is_its_summary)
     }
 
     /// Whether the write that a comparison asks for would give a registry two MCP servers with one name.

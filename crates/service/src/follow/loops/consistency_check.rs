@@ -276,6 +276,9 @@ impl SyncWorker {
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
+        if self.is_part_of_mcp_namesake(key) {
+            return Ok(None);
+        }
         if self.uses_secrets(key) {
             // SDK routes return resolved content, so the stored content is compared instead.
             let remote = client
