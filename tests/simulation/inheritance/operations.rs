@@ -202,11 +202,29 @@ impl Run {
     /// Deletes a config with its gray versions. If it is inherited, nothing changes.
     async fn delete(&mut self, namespace: Namespace, data_id: DataId) -> Checked {
         let line = format!("DELETE /v1/cs/configs?tenant={namespace}&group={GROUP}&dataId={data_id}");
-        self.write(&line, None).await?;
+        if !self.try_write(&line, None).await? {
+            return self.force_deletion(namespace, data_id).await;
+        }
         self.model
             .versions
             .retain(|key, _| (key.0, key.1) != (namespace, data_id));
         Ok(())
+    }
+
+    /// Deleting an override needs `force` if the developer would then be denied the secret of an inherited version.
+    async fn force_deletion(&mut self, namespace: Namespace, data_id: DataId) -> Checked {
+        let keys = self.model.versions.keys();
+        let own = keys.filter(|key| (key.0, key.1) == (namespace, data_id));
+        let changes = Vec::from_iter(own.map(|key| (key.2, None)));
+        let is_deleted = self.try_release(namespace, data_id, changes).await?;
+
+        let effective = self.model.effective(namespace, data_id, Audience::Everybody);
+        if is_deleted && effective.is_some_and(|effective| effective.uses_secret) {
+            return Ok(());
+        }
+        Err(format!(
+            "a valid deletion of {data_id} in {namespace} was rejected"
+        ))
     }
 
     async fn rotate_secret(&mut self) -> Checked {
