@@ -55,7 +55,7 @@ class Migration:
 
     def sync(self) -> None:
         self.guide.run(FOLLOW)
-        wait("the first comparison", lambda: "configs in sync" in self.guide.run(STATUS).out, pause=1)
+        wait("the first comparison", lambda: "comparison: never" not in self.guide.run(STATUS).out, pause=1)
 
     def switch(self) -> None:
         self.guide.run(f"{IMPORT} --policy overwrite")
@@ -90,8 +90,13 @@ class Migration:
     def move(self, application: Application, addresses: list[str]) -> None:
         application.stop()
         application.start(addresses)
-        self.expect_working(self.nacos)
-        self.expect_working(self.cluster.api)
+        for registry in (self.nacos, self.cluster.api):
+            self.expect_working(registry)
+            # Otherwise the next change would conflict with this one.
+            wait("the copy of the change", self.is_config_in_sync)
+
+    def is_config_in_sync(self) -> bool:
+        return self.nacos.config(company.PROD, GROUP, CONFIG) == self.cluster.api.config(company.PROD, GROUP, CONFIG)
 
     def publish(self, registry: Registry) -> str:
         content = f"revision={next(self.revisions)}"
