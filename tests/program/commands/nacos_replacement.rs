@@ -79,21 +79,22 @@ fn initial_data_is_imported_completely_and_only_once() {
 #[test]
 fn publicly_known_password_replaces_no_other() {
     let server = TestServer::start();
-    let import = |user: &str, password: &str| {
-        let hash = PasswordHash::from_password(password).unwrap();
-        let account = format!(
-            "INSERT users (username, password) VALUES ('{user}', '{}');",
-            hash.expose()
-        );
-        server.write("dump.sql", &format!("{DUMP}{account}"));
+    let import = |accounts: &[(&str, &str)]| {
+        let mut dump = DUMP.to_owned();
+        for (user, password) in accounts {
+            let hash = PasswordHash::from_password(password).unwrap();
+            let values = format!("'{user}', '{}'", hash.expose());
+            dump.push_str(&format!("INSERT users (username, password) VALUES ({values});"));
+        }
+        server.write("dump.sql", &dump);
         let result = server.run("import sql dump.sql --policy overwrite");
         assert_eq!(result.code, 0, "{}", result.stderr);
         result.stderr + &result.stdout
     };
-    import("ann", "own-password");
-    import("ann", "nacos");
+    import(&[("ann", "own-password")]);
+    import(&[("ann", "nacos")]);
     assert!(can_log_in(&server.node, "ann", "own-password"));
-    assert!(import("demo", "nacos").contains("publicly known"));
+    assert!(import(&[("ann", "own-password"), ("demo", "nacos")]).contains("publicly known"));
 }
 
 #[test]
