@@ -26,6 +26,14 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
         "config push pulled --yes --json",
         "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .done:bool .message:string .namespace:string",
     ),
+    // Without a policy, an item is kept as with `skip`, but an outdated one is a failure.
+    ("default of export nacos ", "missing"),
+    ("default of export r-nacos ", "missing"),
+    ("default of import mysql ", "missing"),
+    ("default of import nacos ", "missing"),
+    ("default of import r-nacos ", "missing"),
+    ("default of import sql ", "missing"),
+    ("default of import zip ", "missing"),
     // The name of a namespace is accepted.
     ("config put a.yaml one -n Production --dry-run", "0 text"),
     (
