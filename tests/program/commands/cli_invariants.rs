@@ -106,6 +106,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("namespace syntax nosuch warn", "nosuch"),
     ("namespace keys nosuch --add a", "nosuch"),
     ("namespace approvals nosuch 1", "nosuch"),
+    ("namespace parent nosuch public --yes", "nosuch"),
     ("namespace rm nosuch", "nosuch"),
     ("mcp get nosuch", "nosuch"),
     ("mcp put text", "line 1"),

@@ -92,6 +92,8 @@ fn run_script(script: &str, page: &Path) {
         .parent()
         .expect("a directory");
     let script = script.replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"));
+    // Bash would replace itself with the last command, which stops a `rnacos dev` that the page has started.
+    let script = format!("{script}exit\n");
     let mut shell = Command::new("bash");
     let shell = shell
         .args(["-ex", "-c", &script])
