@@ -58,6 +58,11 @@ fn sync_of_version_0_5_continues() {
             .for_each(wait_for_port);
         let remote = Node::start(&unpacked.path().join("remote"), "env1", REMOTE_PORT);
         remote.wait_until_ready();
+        // Its provider may still be running, because the remote registry lists it as healthy.
+        wait_until_blocking("the deletion of the instance is held", || {
+            run(&local, &dir, "follow resolve").contains("DEFAULT_GROUP/db")
+        });
+        run(&local, &dir, "follow resolve --all --keep ours --yes");
         for node in [&remote, &local] {
             wait_until_blocking("both sides have the changes", || {
                 let instances = node
