@@ -12,7 +12,9 @@ use super::{
     create_chain, create_namespace, deregister, link, list_request, ports, register, start_with_chain,
     subscribe, unlink,
 };
-use crate::grpc_naming::requests::{Subscriber as _, instance_ports, service_timestamp};
+use crate::grpc_naming::requests::{
+    Subscriber as _, deregister_request, instance_ports, register_request, service_timestamp,
+};
 use crate::http_naming::{JAVA_SDK_USER_AGENT, receive_datagram};
 
 /// The list that the Go SDK keeps. It discards one whose timestamp is not higher.
@@ -200,6 +202,7 @@ async fn change_in_the_parent_reaches_every_child_as_one_version() {
 }
 
 /// Each subscription raises a timestamp by a millisecond, so a burst puts one node's lists ahead of the others' clocks.
+/// The provider uses gRPC, because an HTTP registration can be forwarded to a node that has not seen these timestamps.
 #[tokio::test(flavor = "multi_thread")]
 async fn client_that_moves_to_another_node_accepts_the_list_of_the_new_source() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
@@ -209,28 +212,30 @@ async fn client_that_moves_to_another_node_accepts_the_list_of_the_new_source() 
     register(cluster.node(1), "dev", "shop", 1).await;
 
     let mut cached = CachedList::default();
-    for round in 0..6 {
-        let old_node = cluster.node(round % 3 + 1);
-        let new_node = cluster.node((round + 1) % 3 + 1);
-        let mut client = old_node.client().await;
-        for _ in 0..300 {
-            cached.update(&subscribe(&mut client, "ann", "shop").await["serviceInfo"]);
-        }
-        drop(client);
+    for id in 1..=3 {
+        let old_node = cluster.node(id);
+        let new_node = cluster.node(id % 3 + 1);
+        let mut provider = old_node.client().await;
+        let changes = [
+            (register_request("shop", 2), [2]),
+            (deregister_request("shop", 2), [1]),
+        ];
+        for (mut request, expected) in changes {
+            let mut client = old_node.client().await;
+            for _ in 0..300 {
+                cached.update(&subscribe(&mut client, "ann", "shop").await["serviceInfo"]);
+            }
+            drop(client);
 
-        let expected = if round % 2 == 0 {
-            register(old_node, "ann", "shop", 2).await;
-            [2]
-        } else {
-            deregister(old_node, "ann", "shop", 2).await;
-            [1]
-        };
-        wait_until("the other node has the change", async || {
-            ports(&list_request(new_node, "ann", "shop").await.json()["hosts"]) == expected
-        })
-        .await;
-        cached.update(&subscribe(&mut new_node.client().await, "ann", "shop").await["serviceInfo"]);
-        assert_eq!(cached.ports, expected);
+            request.namespace = "ann".into();
+            provider.send_request(&request).await;
+            wait_until("the other node has the change", async || {
+                ports(&list_request(new_node, "ann", "shop").await.json()["hosts"]) == expected
+            })
+            .await;
+            cached.update(&subscribe(&mut new_node.client().await, "ann", "shop").await["serviceInfo"]);
+            assert_eq!(cached.ports, expected);
+        }
     }
     cluster.stop().await;
 }

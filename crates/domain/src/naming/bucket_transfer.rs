@@ -14,6 +14,7 @@ use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
 use super::replica::{BatchRejected, MESSAGE_METADATA_BYTES, RecordDelta};
 use super::service::{InstanceEntry, Service};
+use super::timestamp::Timestamp;
 
 /// Maximum number of instance records in a page. With the longest names and the largest allowed metadata, a
 /// page takes about 3 MiB, so a service bucket of any size can be transferred.
@@ -94,7 +95,7 @@ impl Registry {
             covered
         });
         for key in stale {
-            self.remove_replica(now_ms, origin, &key);
+            self.remove_replica(now_ms, origin, &key, Timestamp::default());
         }
         let floor = self.contiguous_revision(origin);
         for delta in bucket.deltas {

@@ -354,7 +354,7 @@ impl Registry {
         for key in keys {
             if !self.tombstone_hides_live_record(origin, &key) {
                 self.dropped_run_ms = Some(now_ms);
-                self.remove_replica(now_ms, origin, &key);
+                self.remove_replica(now_ms, origin, &key, Timestamp::default());
             }
         }
         count
@@ -442,7 +442,7 @@ impl Registry {
             return;
         }
         let Some((stamp, body)) = written else {
-            return self.remove_replica(now_ms, origin, &key);
+            return self.remove_replica(now_ms, origin, &key, service_stamp);
         };
         let before = before.map(|record| record.digest(&key.service, &key.endpoint));
         self.clocks.records.observe(now_ms, stamp);
@@ -477,7 +477,14 @@ impl Registry {
         }
     }
 
-    pub(super) fn remove_replica(&mut self, now_ms: u64, origin: Origin, key: &RecordKey) {
+    /// `service_stamp` is the timestamp that the origin node has given the removal, or 0 if it is unknown.
+    pub(super) fn remove_replica(
+        &mut self,
+        now_ms: u64,
+        origin: Origin,
+        key: &RecordKey,
+        service_stamp: Timestamp,
+    ) {
         let before = self
             .instance_entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner))
@@ -487,15 +494,9 @@ impl Registry {
             copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.update_instance_entry(
-            now_ms,
-            &key.service,
-            &key.endpoint,
-            Timestamp::default(),
-            |entry| {
-                entry.retain_records(|record| record.origin != origin || record.owner != key.owner);
-            },
-        );
+        self.update_instance_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
+            entry.retain_records(|record| record.origin != origin || record.owner != key.owner);
+        });
         // A tombstone below the removed record may now be the newest.
         self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
     }
