@@ -392,7 +392,9 @@ async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
     .await;
 
     let form = format!("url={}&namespaces=dev", nacos.url);
-    assert_eq!(server.post(SYNC_PATH, &form).await.status, 200);
+    assert_eq!(server.post(SYNC_PATH, &form).await.status, 400);
+    let confirmed = format!("{form}&confirmed=true");
+    assert_eq!(server.post(SYNC_PATH, &confirmed).await.status, 200);
     wait_until("no copy is left outside the namespace", async || {
         visible_instances(&server, "shop").await.is_empty()
     })
