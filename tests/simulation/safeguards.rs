@@ -18,7 +18,7 @@ const INCIDENTS_PER_SEED: usize = 4;
 #[test]
 fn sync_stops_when_it_knows_too_little() {
     sites::install_network();
-    run_seeds(8, &incidents::ALL, |seed| async move {
+    run_seeds(12, &incidents::ALL, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }
