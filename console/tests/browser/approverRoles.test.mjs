@@ -87,7 +87,7 @@ test('only a user with the approver role is asked to approve', async () => {
   assert.equal(await application.page.getByRole('button', { name: 'Approve', exact: true }).count(), 0);
   await looksGood(application.page, 'proposal-with-role');
   await go(application.page, '');
-  await application.page.getByRole('heading', { name: 'Overview', level: 1 }).waitFor();
+  await application.page.getByRole('heading', { name: 'Welcome to rnacos', level: 1 }).waitFor();
   assert.equal(await application.page.getByText(/needs? your attention/).count(), 0);
 
   const reviewer = await visit(at, '', { user: 'rita' });

@@ -57,7 +57,8 @@ async function setSecret(name, value, namespaceId = 'public', query = '') {
 /** Imports a config from another registry, which is the only way to store a reference to a missing secret. */
 async function importConfig(name, content) {
   await secretNames();
-  const response = await fetch(`${at.server.address}/v3/console/rnacos/import`, {
+  // Only content from another registry may keep a reference to a missing secret.
+  const response = await fetch(`${at.server.address}/v3/console/rnacos/import?source=http://old.test:8848`, {
     method: 'POST',
     headers: { accessToken: at.server.token, 'Content-Type': 'application/json' },
     body: JSON.stringify([{ item: 'config', namespace: 'public', group: 'DEFAULT_GROUP', name, content }]),
