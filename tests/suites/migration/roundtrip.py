@@ -64,6 +64,18 @@ class RoundTrip:
                     self.undecided += 1
         return True
 
+    def adopt_recreated_configs(self, export: Output) -> bool:
+        """Publishes the configs that were created again in Nacos after the finish, as the export advises.
+
+        Returns whether there was any. An export cannot tell them from those of a restored backup.
+        """
+        lines = [line for line in export.out.splitlines() if "the target has it again" in line]
+        items = [item for item in self.workload.items if any(f"/{item.name}:" in line for line in lines)]
+        for item in items:
+            check(item.last_side == "Nacos", f"{item.name} was not written in Nacos: {item.history}")
+            item.write(self.cluster.api, self.namespace, item.read(self.nacos, self.namespace), exists=False)
+        return bool(items)
+
     def fill(self) -> None:
         self.nacos.create_namespace(self.namespace, self.namespace)
         for number in range(CONSTANT_CONFIGS):
@@ -77,11 +89,12 @@ class RoundTrip:
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 
-    def follow(self, *flags: str) -> None:
+    def follow(self) -> None:
+        """Starts a sync. Its first round needs a confirmation, because the workload causes conflicts."""
         self.workload.separate(False)
         began = time.monotonic()
         urls = ",".join(self.urls)
-        said = self.rnacos("follow", "nacos", urls, "--namespaces", self.namespace, "--take-over", *flags)
+        said = self.rnacos("follow", "nacos", urls, "--namespaces", self.namespace, "--take-over", "--yes")
         check(said.code == 0 and "no last-synced state" not in said.out, f"follow does not begin with a base: {said}")
         self.wait_compared(began)
 
@@ -111,8 +124,7 @@ class RoundTrip:
         if database:
             self.copy("import", "mysql", *database, "--without-users")
         self.copy("import", "nacos", self.urls[0], "--without-users", *(["--same-as", database[0]] if database else []))
-        # Both sides have changed since the import.
-        self.follow("--yes")
+        self.follow()
         time.sleep(self.step_s)
         self.cluster.kill_leader()
         killed = time.monotonic()
@@ -132,9 +144,13 @@ class RoundTrip:
         self.workload.join()
         check(self.workload.failure is None, f"the workload has failed: {self.workload.failure}")
         said = self.copy(*export)
+        if self.adopt_recreated_configs(said):
+            said = self.copy(*export)
         check(said.code == 0, f"the last export has failed: {said}")
         until("Nacos after the rollback", lambda: self.workload.violations("Nacos", self.conflicts), [], 10)
         self.follow()
+        # Items that were created in Nacos since the finish are undecided.
+        self.resolve()
         for side in self.workload.sides:
             until(f"{side} after following again", lambda: self.workload.violations(side, self.conflicts), [], 90)  # noqa: B023
         self.finish()
