@@ -1,8 +1,8 @@
 // Approval rules that name a role, what rules exempt, and the publishes that they reject.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { approveAndPublish, confirm, fits, go, isAccessible, setUp, shoot, visit } from './server.mjs';
-import { looksRight } from './visualChecks.mjs';
+import { approveAndPublish, confirm, go, setUp, visit } from './server.mjs';
+import { looksGood } from './visualChecks.mjs';
 
 const at = setUp();
 
@@ -20,13 +20,6 @@ const users = () =>
     for (const name of ['rita', 'app']) await at.server.addUser(name);
     await at.server.ask('POST', '/v3/auth/role', { role: 'reviewers', username: 'rita' });
   })());
-
-async function looksGood(page, name) {
-  await shoot(page, name);
-  await isAccessible(page);
-  await looksRight(page, name);
-  await fits(page, name);
-}
 
 test('the editor leads to an approver role, keeps it, and treats its removal as relaxing the rule', async () => {
   await users();

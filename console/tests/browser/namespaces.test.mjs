@@ -1,8 +1,8 @@
 // Namespaces: the list, the page of one, and its rules for approvals.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
-import { looksRight } from './visualChecks.mjs';
+import { confirm, go, setUp, until, visit } from './server.mjs';
+import { looksGood } from './visualChecks.mjs';
 
 const at = setUp();
 
@@ -11,13 +11,6 @@ const make = (customNamespaceId, namespaceName) =>
   at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
 const settingsOf = async id =>
   (await at.server.ask('GET', '/v3/console/rnacos/namespaces')).find(one => one.namespaceId === id);
-
-async function looksGood(page, name) {
-  await shoot(page, name);
-  await isAccessible(page);
-  await looksRight(page, name);
-  await fits(page, name);
-}
 
 test('a namespace is created, edited and deleted', async () => {
   const { page, wrong } = await visit(at, 'namespaces');

@@ -1,8 +1,8 @@
 // Parent namespaces: the link, inherited configs and services, overrides, and the receivers of a shared config.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, go, goOn, isAccessible, setUp, shoot, typeAtEnd, visit } from './server.mjs';
-import { looksRight } from './visualChecks.mjs';
+import { confirm, go, goOn, setUp, typeAtEnd, visit } from './server.mjs';
+import { looksGood } from './visualChecks.mjs';
 
 const at = setUp();
 
@@ -12,13 +12,6 @@ const addNamespace = id => at.server.ask('POST', '/v3/admin/core/namespace', { n
 const addChild = (namespaceId, parent, services = false) =>
   at.server.ask('POST', '/v3/console/rnacos/namespaces/children', { namespaceId, parent, services });
 const served = namespaceId => at.server.read('redis.yaml', 'DEFAULT_GROUP', namespaceId);
-
-async function looksGood(page, name) {
-  await shoot(page, name);
-  await isAccessible(page);
-  await looksRight(page, name);
-  await fits(page, name);
-}
 
 test('an administrator sets a parent after seeing what applications gain', async () => {
   await addNamespace('common');

@@ -1,8 +1,8 @@
 // Promotions and clones show and apply the server's plan: preserved keys, held-back configs and confirmed keys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, isAccessible, release, releasing, setUp, shoot, visit } from './server.mjs';
-import { looksRight } from './visualChecks.mjs';
+import { confirm, release, releasing, setUp, shoot, visit } from './server.mjs';
+import { looksGood } from './visualChecks.mjs';
 
 const at = setUp({
   settings: { RNACOS_SECRETS_KEY_FILE: new URL('../../../tests/fixtures/secrets.key', import.meta.url).pathname },
@@ -37,13 +37,6 @@ async function openClone(from, options) {
   await opened.page.getByRole('table').getByRole('checkbox').first().check();
   await opened.page.getByRole('button', { name: /^(Clone|克隆)…$/ }).click();
   return opened;
-}
-
-async function looksGood(page, name) {
-  await shoot(page, name);
-  await isAccessible(page);
-  await looksRight(page, name);
-  await fits(page, name);
 }
 
 releasing('a key without a value in the target holds its config back until that key is confirmed', async () => {

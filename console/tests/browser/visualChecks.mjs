@@ -1,6 +1,6 @@
 // What a person sees wrong on a page, measured there.
 import assert from 'node:assert/strict';
-import { until } from './server.mjs';
+import { fits, isAccessible, shoot, until } from './server.mjs';
 
 /**
  * Elements of a page that nobody has styled: with the font, the grey or the frame that the browser gives to fields and
@@ -125,4 +125,12 @@ export async function areHalves(page) {
     );
   };
   await until(() => `two halves: ${JSON.stringify(sizes)}`, look);
+}
+
+/** Takes a screenshot, and checks the accessibility, the styles and the width of a page. */
+export async function looksGood(page, name) {
+  await shoot(page, name);
+  await isAccessible(page);
+  await looksRight(page, name);
+  await fits(page, name);
 }
