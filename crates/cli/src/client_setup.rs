@@ -172,8 +172,11 @@ fn resolve_credentials(
 ) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
+    // The flag `--user` also takes precedence over a token in the environment.
+    let is_token_replaced =
+        profile::is_flag(&server.user, "RNACOS_USER") && !profile::is_flag(&server.token, "RNACOS_TOKEN");
     match (
-        flag_or_profile_value(&server.token, token_of_profile),
+        flag_or_profile_value(&server.token, token_of_profile).filter(|_| !is_token_replaced),
         flag_or_profile_value(&server.user, profile.get("RNACOS_USER")),
         flag_or_profile_value(&server.password, profile.get("RNACOS_PASSWORD")),
     ) {

@@ -36,10 +36,14 @@ pub(crate) fn url_from_env() -> Option<String> {
 
 /// Whether credentials were given on the command line, rather than in the environment.
 pub(crate) fn has_login_flag(server: &crate::arguments::server::ConnectionArgs) -> bool {
-    let is_flag = |value: &Option<String>, name| value.is_some() && *value != std::env::var(name).ok();
     is_flag(&server.user, "RNACOS_USER")
         || is_flag(&server.password, "RNACOS_PASSWORD")
         || is_flag(&server.token, "RNACOS_TOKEN")
+}
+
+/// Whether a value comes from the command line, rather than from this environment variable.
+pub(crate) fn is_flag(value: &Option<String>, variable: &str) -> bool {
+    value.is_some() && *value != std::env::var(variable).ok()
 }
 
 /// Reads a profile.

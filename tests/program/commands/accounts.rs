@@ -155,3 +155,16 @@ fn denial_hides_name_that_caller_does_not_know() {
         );
     }
 }
+
+#[test]
+fn user_flag_takes_precedence_over_token_in_environment() {
+    let server = TestServer::start();
+    server.add_user("ann", "prod:*:*", "r");
+    let environment = format!("RNACOS_URL={} RNACOS_TOKEN={}", server.url(), server.token);
+    let whoami = |line: &str| {
+        let outcome = server.run_without_settings(&format!("{environment} {line}"));
+        outcome.assert_exit(0, "")
+    };
+    assert!(whoami(&format!("whoami --user ann --password {PASSWORD}")).contains("ann"));
+    assert!(whoami(&format!("RNACOS_USER=ann RNACOS_PASSWORD={PASSWORD} whoami")).contains("nacos"));
+}
