@@ -281,13 +281,8 @@ impl RemoteOnlyScan<'_> {
         }
         let difference = Difference::of_missing_item(&comparison.decision, SyncSide::Remote);
         // A sync forgets the base of a deleted config, but a restore of the target brings the config back.
-        let is_finished = pass
-            .base
-            .finished_namespaces
-            .iter()
-            .any(|id| id == key.namespace_id().as_str());
         if difference == Difference::Unrelated
-            && is_finished
+            && pass.base.is_finished(key)
             && matches!(key, SyncKey::Config(_))
             && was_deleted(source, key).await?
         {

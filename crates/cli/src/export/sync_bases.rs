@@ -33,7 +33,7 @@ pub(super) struct ExportBase {
     /// Whether several configs were synced earlier and the target now has none of them. It may have lost its data.
     pub(super) is_remote_emptied: bool,
     /// The namespaces whose sync with the target has finished.
-    pub(super) finished_namespaces: Vec<String>,
+    finished_namespaces: Vec<String>,
     /// The error after which the export stopped recording bases.
     pub(super) failure: OnceLock<ClientError>,
     /// The new bases of items that needed no write. They are stored in batches at the end of the export.
@@ -69,24 +69,20 @@ impl ExportBase {
             }
         };
         base.knows_gray_versions = base.has_any_base && !selected.is_carried_over;
+        base.finished_namespaces = selected.finished_namespaces;
         for encoded in selected.items {
             let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
             let mut decoded = decoded.map_err(invalid_base)?.into_iter();
-            base.items.extend(decoded.next().map(|(key, own)| {
-                let namespace = key.namespace_id().as_str().to_owned();
-                let is_finished =
-                    key.is_written_by_sync() && selected.finished_namespaces.contains(&namespace);
-                (
-                    key,
-                    KnownBases {
-                        own,
-                        resembling: decoded.map(|entry| entry.1).collect(),
-                        is_finished,
-                    },
-                )
-            }));
+            let Some((key, own)) = decoded.next() else {
+                continue;
+            };
+            let bases = KnownBases {
+                own,
+                resembling: decoded.map(|entry| entry.1).collect(),
+                is_finished: key.is_written_by_sync() && base.is_finished(&key),
+            };
+            base.items.insert(key, bases);
         }
-        base.finished_namespaces = selected.finished_namespaces;
         let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
             SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
             _ => None,
@@ -98,6 +94,12 @@ impl ExportBase {
     /// Whether at least one item has a base. Without a base, the export cannot know which side changed an item.
     pub(super) fn exists(&self) -> bool {
         self.items.values().any(|bases| bases.own.synced.is_some())
+    }
+
+    /// Whether the sync of the item's namespace with the target has finished.
+    pub(super) fn is_finished(&self, key: &SyncKey) -> bool {
+        let namespace = key.namespace_id();
+        self.finished_namespaces.iter().any(|id| id == namespace.as_str())
     }
 
     /// Whether both sides had the item when it was last compared.
