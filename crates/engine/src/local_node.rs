@@ -1,7 +1,7 @@
 //! Recognizes requests that have come to a local node from elsewhere, although their connection is from this machine:
 //! through a proxy, or from a web page whose name resolves to a loopback address (DNS rebinding).
 
-use http::{HeaderMap, Uri, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Uri};
 
 use domain::model::address::is_loopback;
 
@@ -21,10 +21,12 @@ const FORWARDING_HEADERS: [&str; 7] = [
 
 /// Whether a request has a forwarding header, or names a host other than localhost or a loopback address.
 pub fn is_from_elsewhere(uri: &Uri, headers: &HeaderMap) -> bool {
-    let is_forwarded = FORWARDING_HEADERS.iter().any(|name| headers.contains_key(*name));
-    let has_other_authority = uri.host().is_some_and(|host| !is_loopback(host));
-    let mut hosts = headers.get_all(header::HOST).iter();
-    is_forwarded || has_other_authority || !hosts.all(|host| host.to_str().is_ok_and(is_loopback))
+    // Every request of a local node is checked. One pass over its few headers costs less than hashing eight names.
+    let is_foreign = |(name, value): (&HeaderName, &HeaderValue)| match name.as_str() {
+        "host" => !value.to_str().is_ok_and(is_loopback),
+        name => FORWARDING_HEADERS.contains(&name),
+    };
+    uri.host().is_some_and(|host| !is_loopback(host)) || headers.iter().any(is_foreign)
 }
 
 #[cfg(test)]

@@ -86,6 +86,11 @@ pub fn split_host_port(text: &str) -> (&str, Option<u16>) {
 
 /// Whether `host:port` is only reachable on this machine.
 pub fn is_loopback(address: &str) -> bool {
+    // The usual value of a `Host` header needs no parsing.
+    let port = address.strip_prefix("127.0.0.1:");
+    if address == "127.0.0.1" || port.is_some_and(|port| port.parse::<u16>().is_ok()) {
+        return true;
+    }
     let (host, _) = split_host_port(address);
     host.eq_ignore_ascii_case("localhost") || parse_ip(host).is_some_and(|ip| ip.to_canonical().is_loopback())
 }
