@@ -77,8 +77,9 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
     access: &Access,
     request: &R,
 ) -> Result<(Identity, bool), Failure> {
-    let is_observed = access.is_recording_unauthorized_requests();
-    if !is_observed && !access.requires_auth(ApiArea::Applications) {
+    let is_required = access.requires_auth(ApiArea::Applications);
+    let is_observed = !is_required && access.is_recording_unauthorized_requests();
+    if !is_required && !is_observed {
         // The login is not needed now. But a subscriber does not send it again when authentication is enabled, and the
         // values of secrets are served only to authenticated clients.
         let who = authenticate(call, access, &request_credentials(&call.payload)).await;

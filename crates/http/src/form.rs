@@ -306,7 +306,10 @@ pub(super) fn parse_numeric_param<Number: FromStr>(
 }
 
 fn split_pair(pair: &str) -> (Cow<'_, str>, Cow<'_, str>) {
-    let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+    // Names are short, so this is faster than `split_once`.
+    let name_len = pair.bytes().position(|byte| byte == b'=').unwrap_or(pair.len());
+    let name = pair.get(..name_len).unwrap_or_default();
+    let value = pair.get(name_len + 1..).unwrap_or_default();
     (name.into(), value.into())
 }
 

@@ -188,8 +188,10 @@ async fn authenticate_and_authorize(
     params: &Params<'_>,
 ) -> std::result::Result<(Identity, bool), Box<Reply>> {
     let access = &services.access;
-    let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
-    let is_open = !is_observed && !access.requires_auth(area);
+    let is_required = access.requires_auth(area);
+    let is_observed =
+        !is_required && area == ApiArea::Applications && access.is_recording_unauthorized_requests();
+    let is_open = !is_required && !is_observed;
     if is_open && !services.configs.releases.resolver.is_enabled() {
         return Ok((Identity::Anonymous, false));
     }

@@ -171,11 +171,21 @@ impl Resource<'_> {
         self.match_string_parts().concat()
     }
 
-    fn match_string_parts(&self) -> [&str; 7] {
-        let namespace = match self.namespace {
+    /// Whether the pattern is `NAMESPACE:*:*` for this resource, the only form that the console of Nacos creates. Such a
+    /// pattern matches without [`Resource::to_match_string`].
+    pub(super) fn is_namespace_pattern(&self, pattern: &str) -> bool {
+        pattern.strip_suffix(":*:*") == Some(self.public_namespace())
+    }
+
+    fn public_namespace(&self) -> &str {
+        match self.namespace {
             "" => NamespaceId::PUBLIC,
             namespace => namespace,
-        };
+        }
+    }
+
+    fn match_string_parts(&self) -> [&str; 7] {
+        let namespace = self.public_namespace();
         let group = self.group.unwrap_or("*");
         let name = self.name.unwrap_or("*");
         [namespace, ":", group, ":", self.kind.as_str(), "/", name]
@@ -223,6 +233,30 @@ pub fn is_secret_pattern(pattern: &str) -> bool {
 mod tests {
     use super::*;
     use crate::model::wildcard::matches;
+
+    #[test]
+    fn namespace_pattern_is_a_case_of_wildcard_matching() {
+        let patterns = [
+            "public:*:*",
+            ":*:*",
+            "dev:*:*",
+            "de:*:*",
+            "dev:g:*",
+            "dev:*:*:*",
+            "*:*:*",
+        ];
+        for (namespace, expected) in [("", "public:*:*"), ("dev", "dev:*:*")] {
+            let resource = Resource::all_in_namespace(Kind::Config, namespace);
+            for pattern in patterns {
+                assert_eq!(
+                    resource.is_namespace_pattern(pattern),
+                    pattern == expected,
+                    "{pattern}"
+                );
+            }
+            assert!(matches(expected, &resource.to_match_string()));
+        }
+    }
 
     #[test]
     fn resource_format_matches_pattern_syntax() {

@@ -696,7 +696,8 @@ impl Directory {
             let rule = self.role_permissions(role).find(|(pattern, actions)| {
                 actions.includes_action(action)
                     && resource.kind.accepts_pattern(pattern)
-                    && matches(pattern, text.get_or_insert_with(|| resource.to_match_string()))
+                    && (resource.is_namespace_pattern(pattern)
+                        || matches(pattern, text.get_or_insert_with(|| resource.to_match_string())))
             });
             rule.map(|(pattern, _)| (role, pattern))
         })

@@ -179,8 +179,10 @@ impl FairShareThrottle {
     }
 
     pub(super) fn charge(&mut self, client: Client, cost: u32, now: Duration) {
-        let is_full = self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX && !self.usage.contains_key(&client);
-        if !self.is_under_pressure() || is_full {
+        if !self.is_under_pressure() {
+            return;
+        }
+        if self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX && !self.usage.contains_key(&client) {
             return;
         }
         let account = self.usage.entry(client).or_default();
