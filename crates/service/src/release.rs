@@ -158,7 +158,8 @@ impl Releases {
     pub(crate) async fn execute_parts(&self, caller: &Caller, parts: Vec<Release>) -> Result<ReleaseResult> {
         if parts.len() > 1 && !caller.release_options.is_dry_run {
             // Do a dry run first, so that a missing permission or an approval rule does not stop the release halfway.
-            let dry_run = caller.with_dry_run();
+            let mut dry_run = caller.with_dry_run();
+            dry_run.release_options.is_precheck = true;
             for part in &parts {
                 self.execute(&dry_run, part.clone()).await?;
             }
@@ -255,7 +256,7 @@ impl Releases {
                 continue;
             };
             let syntax_result = match self.syntax.check_syntax(publish, release.is_copy).await {
-                Ok(None) if caller.release_options.is_dry_run => {
+                Ok(None) if caller.release_options.is_dry_run && !caller.release_options.is_precheck => {
                     Box::pin(self.syntax.find_unchecked_error(publish)).await
                 }
                 checked => checked,

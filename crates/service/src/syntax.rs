@@ -18,6 +18,9 @@ use domain::state::Reader;
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
+/// Content up to this size is checked on the request's thread, because the handover to another thread would cost more.
+const INLINE_CHECK_BYTES_MAX: usize = 2 << 10;
+
 /// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
 static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
 
@@ -199,8 +202,16 @@ fn masked_content(publish: &Publish) -> Bytes {
 
 /// Describes the first syntax error, which may quote the content.
 async fn find_syntax_error(format: Format, content: Bytes) -> Result<Option<String>> {
+    let is_small = content.len() <= INLINE_CHECK_BYTES_MAX;
     // Contents are UTF-8, because they were created from strings.
-    let checked = run_parser(move || syntax::check(format, &String::from_utf8_lossy(&content))).await?;
+    let check = move || syntax::check(format, &String::from_utf8_lossy(&content));
+    let checked = if is_small {
+        // A release checks up to a thousand contents in a row.
+        tokio::task::yield_now().await;
+        check()
+    } else {
+        run_parser(check).await?
+    };
     Ok(checked.err().map(|found| found.to_string()))
 }
 

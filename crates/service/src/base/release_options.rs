@@ -17,6 +17,8 @@ pub struct ReleaseOptions {
     pub proposal: Option<ProposalOptions>,
     /// If true, nothing is changed, and the result says what would happen.
     pub is_dry_run: bool,
+    /// If true, a dry run only finds out whether the release would be rejected, and its warnings are discarded.
+    pub is_precheck: bool,
     /// If true, a reference to a secret is added even if current listeners may not read the secret.
     pub is_forced: bool,
     /// Set if the caller needs the ID of its release, or if the release spans several log entries.
