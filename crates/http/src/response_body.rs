@@ -1,7 +1,7 @@
 //! The body of a response, either complete or streamed in chunks as it is produced.
 
 use std::collections::VecDeque;
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -108,7 +108,12 @@ impl AdaptiveBodyWriter {
     /// # Errors
     /// The value cannot be written, or the client has closed the connection.
     pub(super) fn write_json(&mut self, value: &impl serde::Serialize) -> Result<()> {
-        serde_json::to_writer(self, value).map_err(|error| Error::Internal(error.to_string()))
+        // The serializer writes a few bytes at a time.
+        let mut buffered = BufWriter::new(self);
+        serde_json::to_writer(&mut buffered, value).map_err(|error| Error::Internal(error.to_string()))?;
+        buffered
+            .flush()
+            .map_err(|error| Error::Internal(error.to_string()))
     }
 
     /// Ends the body. An error becomes the response, or closes the connection if chunks were already sent.

@@ -276,7 +276,7 @@ impl Configs {
         caller: &Caller,
     ) -> Result<ValidatedPublish> {
         let entry = &known.entry;
-        let content = String::from_utf8_lossy(&entry.content);
+        let content = entry.text();
         let known =
             PublishRequest::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
         let new = PublishRequest {

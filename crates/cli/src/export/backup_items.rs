@@ -118,7 +118,7 @@ fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) ->
     Config {
         reported: migration::item::ReportedAttributes::All,
         name: to_config_name(&entry.key),
-        content: String::from_utf8_lossy(&entry.content).into_owned(),
+        content: entry.text().into_owned(),
         attributes: Attributes::from(&*entry.attributes),
         history,
         has_no_beta: false,

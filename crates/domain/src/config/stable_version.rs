@@ -1,5 +1,6 @@
 //! The stable version of a config, which Nacos calls the formal version.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -42,6 +43,12 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The content as text.
+    pub fn text(&self) -> Cow<'_, str> {
+        let (text, _) = encoding_rs::UTF_8.decode_without_bom_handling(&self.content);
+        text
+    }
+
     /// A hash that changes whenever applications may get different content.
     pub fn content_id(&self) -> Md5 {
         content_id(self.md5, &self.attributes)

@@ -192,7 +192,7 @@ impl ConfigInfoJson<'_> {
             id: entry.id.0.to_string(),
             data_id: entry.key.data_id(),
             group: entry.key.group(),
-            content: String::from_utf8_lossy(&entry.content),
+            content: entry.text(),
             // As in Nacos, the MD5 is null in lists.
             md5: None,
             encrypted_data_key: (columns.key || !key.is_empty()).then_some(key),
@@ -226,7 +226,7 @@ impl<'a> ConfigAllInfoJson<'a> {
             id: entry.id.0.to_string(),
             data_id: entry.key.data_id(),
             group: entry.key.group(),
-            content: String::from_utf8_lossy(&entry.content),
+            content: entry.text(),
             md5: entry.md5_hex.as_str(),
             encrypted_data_key: &entry.attributes.encrypted_data_key,
             tenant: spelling.id_for_response(&entry.key),

@@ -103,7 +103,7 @@ impl<'a> From<&'a EntryWithAuthor> for ConfigDetailJson<'a> {
         let attributes = AttributesJson::from(&*entry.attributes);
         ConfigDetailJson {
             basic: ConfigBasicInfoJson::from(entry),
-            content: String::from_utf8_lossy(&entry.content),
+            content: entry.text(),
             create_user: empty_to_null(&detail.user),
             create_ip: empty_to_null(&detail.ip),
             schema: attributes.schema,

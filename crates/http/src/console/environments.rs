@@ -112,7 +112,7 @@ fn config_row_json<'a>(
             let rest = room.get().checked_sub(entry.content.len());
             let text = rest.filter(|_| needs_contents && is_granted).map(|rest| {
                 room.set(rest);
-                String::from_utf8_lossy(&entry.content)
+                entry.text()
             });
             EnvironmentCellJson {
                 id: entry.id.0.to_string(),
@@ -150,5 +150,5 @@ fn promoted_mapping(call: Call<'_>) -> Result<HandlerOutput> {
     let copied = call.params.required("content")?;
     let existing = call.services.configs.detail(&key)?;
     let mapping = existing.filter(|_| is_mapping_name(key.group(), key.data_id()));
-    call.reply(mapping.and_then(|it| keep_providers(copied, &String::from_utf8_lossy(&it.entry.content))))
+    call.reply(mapping.and_then(|it| keep_providers(copied, &it.entry.text())))
 }

@@ -141,7 +141,7 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
     let content = fits.then(|| {
         room.set(room.get() - entry.content.len());
-        String::from_utf8_lossy(&entry.content)
+        entry.text()
     });
     FoundConfigJson {
         id: entry.id.0.to_string(),

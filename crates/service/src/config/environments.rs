@@ -166,8 +166,7 @@ impl EnvironmentRow {
     fn with_contents<T>(&self, read: impl FnOnce(&[(usize, Content<'_>)]) -> T) -> T {
         let cells = self.cells.iter().enumerate();
         let entries = cells.filter_map(|(position, cell)| Some((position, cell.as_deref()?)));
-        let texts =
-            entries.map(|(position, entry)| (position, entry, String::from_utf8_lossy(&entry.content)));
+        let texts = entries.map(|(position, entry)| (position, entry, entry.text()));
         let texts = Vec::from_iter(texts);
         let contents = texts
             .iter()

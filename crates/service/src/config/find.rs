@@ -129,7 +129,7 @@ impl Configs {
     fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<ConfigSearchHit> {
         let detail = self.detail(&entry.key)?;
         Ok(ConfigSearchHit {
-            line: first_matching_line(&entry.content, looked_for),
+            line: first_matching_line(&entry.text(), looked_for),
             gray_count: self.state.gray_versions(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
@@ -137,9 +137,8 @@ impl Configs {
     }
 }
 
-fn first_matching_line(content: &[u8], looked_for: &SearchPattern) -> Option<Line> {
-    let content = String::from_utf8_lossy(content);
-    let found = looked_for.find_first_match(&content)?.start;
+fn first_matching_line(content: &str, looked_for: &SearchPattern) -> Option<Line> {
+    let found = looked_for.find_first_match(content)?.start;
     let before = content.get(..found)?;
     let begin = before.rfind('\n').map_or(0, |end| end + 1);
     let number = before.matches('\n').count();
@@ -167,7 +166,7 @@ mod tests {
         );
         let line_with = |text: &str| {
             let text = SearchPattern::substring(text).expect("a short text");
-            first_matching_line(content.as_bytes(), &text)
+            first_matching_line(&content, &text)
         };
         let url = line_with("URL: 10.2").expect("a match");
         assert_eq!((url.number, &*url.text), (2, "url: 10.2.0.9"));

@@ -489,7 +489,7 @@ fn next_batch<T>(configs: &mut impl Iterator<Item = T>, content_bytes: impl Fn(&
 
 /// The content of a config for its copy `about` in the namespace `target`.
 fn relocated_content<'a>(about: &ConfigDescriptor, entry: &'a Entry, target: &NamespaceId) -> Cow<'a, str> {
-    let content = String::from_utf8_lossy(&entry.content);
+    let content = entry.text();
     let source = entry.key.namespace_id();
     let relocated = mcp::relocate_config_content(&about.group, &content, Some(&source), target);
     relocated.map_or(content, Cow::Owned)

@@ -55,7 +55,7 @@ impl ConfigInheritanceReports {
                     .check_permission(caller, source, Action::Read)
                     .is_ok()
             {
-                config.content = Some(String::from_utf8_lossy(&entry.content).into_owned());
+                config.content = Some(entry.text().into_owned());
             }
             config
         });

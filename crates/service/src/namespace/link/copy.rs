@@ -72,7 +72,7 @@ impl Services {
         };
         for (key, entry) in &inherited {
             let uses_secrets = !entry.attributes.secret_versions.is_empty();
-            let content = String::from_utf8_lossy(&entry.content);
+            let content = entry.text();
             let message = format!("copied from namespace {}", entry.key.public_namespace());
             let request = PublishRequest {
                 message: Some(&message),
