@@ -43,6 +43,8 @@ pub struct SimulationPlan {
     pub addresses: Vec<String>,
     /// Process IDs of the server, in node order if a node is to be killed.
     pub pids: Vec<u32>,
+    /// Access tokens, which the applications use in turn; empty for anonymous requests.
+    pub tokens: Vec<String>,
     /// Number of applications.
     pub applications: usize,
     /// Duration of the idle phase, and of the change phase.
@@ -119,7 +121,11 @@ pub async fn run(
 ) -> anyhow::Result<SimulationResults> {
     let nodes = resolve_addresses(&plan.addresses)?;
     wait_for_grpc_ports(&nodes).await?;
-    let company = Arc::new(SimulatedApplications::new(plan.applications, &nodes));
+    let company = Arc::new(SimulatedApplications::new(
+        plan.applications,
+        &nodes,
+        plan.tokens.clone(),
+    ));
     let mut phases = Vec::new();
 
     let measure = PhaseMeasurement::begin(&company, &plan.pids)?;

@@ -113,6 +113,7 @@ mod tests {
         let port = harness::ports::free_port_pairs(1).expect("a free port")[0];
         let dir = harness::child_process::ScratchDir::new(None, "baseline").expect("a folder");
         let plan = SimulationPlan {
+            tokens: Vec::new(),
             name: "baseline".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],
             pids: Vec::new(),

@@ -161,6 +161,7 @@ async fn run_simulation_on_server(
     mut tested: BenchmarkTarget,
 ) -> anyhow::Result<bool> {
     let plan = SimulationPlan {
+        tokens: Vec::new(),
         name: tested.name,
         addresses: tested.addresses,
         pids: tested.pids,

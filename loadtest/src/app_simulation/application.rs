@@ -47,6 +47,7 @@ static RUN_COUNT: AtomicUsize = AtomicUsize::new(0);
 pub(super) struct SimulatedApplications {
     /// gRPC addresses of the nodes.
     nodes: Vec<SocketAddr>,
+    tokens: Vec<String>,
     /// Index of the killed node; out of range if there is none.
     killed_node: AtomicUsize,
     applications: Vec<Application>,
@@ -99,7 +100,7 @@ impl Default for PhaseStats {
 
 impl SimulatedApplications {
     /// Creates the applications. `http` are the HTTP addresses of the nodes.
-    pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
+    pub(super) fn new(applications: usize, http: &[SocketAddr], tokens: Vec<String>) -> Self {
         let (services, mut rng) = (applications.div_ceil(APPLICATIONS_PER_SERVICE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
@@ -115,6 +116,7 @@ impl SimulatedApplications {
         };
         Self {
             nodes: http.iter().copied().map(grpc_address).collect(),
+            tokens,
             killed_node: AtomicUsize::new(usize::MAX),
             applications: (0..applications).map(application).collect(),
             prefix: format!(
@@ -264,7 +266,8 @@ async fn start_application(
         REQUEST_TIMEOUT,
         SdkClient::open_with_options(ClientOptions::JAVA_NAMING_CLIENT, company.nodes[node], on_push),
     );
-    let mut sdk = opened.await.context("connect")??;
+    let token = company.tokens.get(number % company.tokens.len().max(1));
+    let mut sdk = opened.await.context("connect")??.with_token(token.cloned());
     register_instance(company, number, &mut sdk).await?;
     let services: Vec<usize> = lock_ignoring_poison(&company.applications[number].subscriptions)
         .keys()

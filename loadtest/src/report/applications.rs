@@ -34,7 +34,7 @@ pub(super) async fn measure(
     };
     for size in sizes {
         let table = format!("{} applications", with_thousands_separators(size as u64));
-        for (round, server) in servers.measurement_order(topology, options.rounds) {
+        for (round, server) in servers.measurement_order_with_logins(topology, options.rounds) {
             if skipped.contains(&server) {
                 continue;
             }
@@ -96,6 +96,7 @@ async fn run(
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
         pids: server.pids(),
+        tokens: server.tokens.clone(),
         applications,
         phase: options.phase_seconds,
         changes_per_second: 50.0,

@@ -61,7 +61,7 @@ pub(super) async fn measure(
                 );
             }
         }
-        for (round, server) in servers.measurement_order(topology, options.rounds) {
+        for (round, server) in servers.measurement_order_with_logins(topology, options.rounds) {
             let running = servers.start_or_resume(topology, server).await?;
             let outcome = run(load_plan(running, work, options.seconds, round)).await;
             let outcome = outcome.and_then(|measured| {
@@ -119,7 +119,7 @@ async fn measure_at_fixed_rate(
         _ => return Ok(()),
     };
     let label = format!("{label}, {} per second", with_thousands_separators(rate));
-    for (round, server) in servers.measurement_order(Topology::SingleNode, options.rounds) {
+    for (round, server) in servers.measurement_order_with_logins(Topology::SingleNode, options.rounds) {
         let running = servers.start_or_resume(Topology::SingleNode, server).await?;
         let plan = LoadPlan {
             rate: Some(rate as f64),

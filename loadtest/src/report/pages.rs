@@ -113,6 +113,7 @@ fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
         english,
         chinese
             .replace(" s |", " 秒 |")
+            .replace(&Server::WithLogins.to_string(), "rnacos（需要登录）")
             .replace(tables::TIMEOUT_LABEL, "超时"),
     ]
 }

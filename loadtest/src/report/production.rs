@@ -14,13 +14,22 @@ use crate::authentication::{
 use crate::compared_servers::RunningServer;
 
 pub(super) const ADMIN_PASSWORD: &str = "a password for load tests";
+const USER_PERMISSION: (&str, &str) = ("public:*:*", "rw");
 const CLIENT_ADDRESSES: u32 = 20_000;
+
+/// Adds users, whose tokens the load then sends.
+pub(super) async fn require_logins(running: &mut RunningServer) -> anyhow::Result<()> {
+    let address = running.addresses[0].parse()?;
+    let admin = wait_for_administrator(address, ADMIN_PASSWORD).await?;
+    running.tokens = create_user_tokens(address, &admin, USER_PERMISSION).await?;
+    enforce_authentication(address, ADMIN_PASSWORD).await
+}
 
 /// Adds users, a rate limit that the load never reaches, and a gray release. Then reads once from each client address.
 pub(super) async fn prepare(running: &mut RunningServer, server: Server) -> anyhow::Result<()> {
     let address = running.addresses[0].parse()?;
     let admin = wait_for_administrator(address, ADMIN_PASSWORD).await?;
-    let tokens = create_user_tokens(address, &admin, ("public:*:*", "rw")).await?;
+    let tokens = create_user_tokens(address, &admin, USER_PERMISSION).await?;
     let connection = &mut Connection::open(address).await?.with_token(Some(admin));
     let limit = [("address", "127.0.0.0/8"), ("requests", "1000000")];
     post(connection, "/nacos/v3/console/rnacos/limits", &limit).await?;

@@ -39,6 +39,9 @@ pub(super) enum Section {
 pub(super) enum Server {
     #[value(skip)]
     Rnacos,
+    /// rnacos with default settings, except that applications must log in.
+    #[value(skip)]
+    WithLogins,
     #[value(skip)]
     Baseline,
     /// rnacos with production settings, which requires authentication.
@@ -113,7 +116,7 @@ impl Results {
             if let Some((_, note)) = measured
                 .notes
                 .iter()
-                .find(|(server, _)| matches!(server, Server::Rnacos | Server::Enforcing | Server::Observing))
+                .find(|(server, _)| !matches!(server, Server::Baseline | Server::RNacos | Server::Nacos))
             {
                 anyhow::bail!("rnacos {note}; fix the cause, and run again with --sections {section}");
             }
@@ -210,6 +213,7 @@ impl SectionResults {
     pub(super) fn compute_ratios(&self) -> Vec<Ratio> {
         let of_row = |row: &Row| {
             [
+                Server::WithLogins,
                 Server::Baseline,
                 Server::Enforcing,
                 Server::Observing,
@@ -252,16 +256,18 @@ impl Row {
 
 impl Server {
     /// The servers that appear in the published benchmarks.
-    pub(super) const SHOWN_IN_DOCS: [Self; 5] = [
+    pub(super) const SHOWN_IN_DOCS: [Self; 6] = [
         Self::Rnacos,
+        Self::WithLogins,
         Self::Enforcing,
         Self::Observing,
         Self::RNacos,
         Self::Nacos,
     ];
-    pub(super) const SHOWN_IN_README: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const SHOWN_IN_README: [Self; 4] = [Self::Rnacos, Self::WithLogins, Self::RNacos, Self::Nacos];
+    pub(super) const ALL: [Self; 7] = [
         Self::Rnacos,
+        Self::WithLogins,
         Self::Baseline,
         Self::Enforcing,
         Self::Observing,
@@ -274,6 +280,7 @@ impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Rnacos => "rnacos",
+            Self::WithLogins => "rnacos with logins",
             Self::Baseline => "baseline",
             Self::Enforcing => "production, `enforce`",
             Self::Observing => "production, `observe`",

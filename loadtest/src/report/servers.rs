@@ -79,16 +79,23 @@ impl Servers {
                 peers.insert((Topology::Cluster, server), peer);
             }
         }
-        for server in [Server::Rnacos, Server::Enforcing, Server::Observing] {
+        for (topology, server) in [
+            (Topology::SingleNode, Server::WithLogins),
+            (Topology::Production, Server::Rnacos),
+            (Topology::Production, Server::Enforcing),
+            (Topology::Production, Server::Observing),
+        ] {
             let mut peer = peers[&(Topology::SingleNode, Server::Rnacos)].clone();
             peer.name = server.to_string();
+            let environment = &mut peer.nodes[0].environment;
             if server != Server::Rnacos {
                 let password = production::ADMIN_PASSWORD.to_owned();
-                peer.nodes[0]
-                    .environment
-                    .insert("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), password);
+                environment.insert("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), password);
             }
-            peers.insert((Topology::Production, server), peer);
+            if server == Server::Observing {
+                environment.insert("RNACOS_ENABLE_OPEN_API_AUTH".to_owned(), "observe".to_owned());
+            }
+            peers.insert((topology, server), peer);
         }
         Ok(Self {
             peers,
@@ -101,8 +108,19 @@ impl Servers {
         self.peers.contains_key(&(topology, server))
     }
 
-    /// Returns all (round, server) pairs in the order of measurement.
+    /// Returns the (round, server) pairs in the order of measurement, for a workload that cannot log in.
     pub(super) fn measurement_order(&self, topology: Topology, rounds: usize) -> Vec<(usize, Server)> {
+        let mut order = self.measurement_order_with_logins(topology, rounds);
+        order.retain(|(_, server)| *server != Server::WithLogins);
+        order
+    }
+
+    /// Returns all (round, server) pairs in the order of measurement.
+    pub(super) fn measurement_order_with_logins(
+        &self,
+        topology: Topology,
+        rounds: usize,
+    ) -> Vec<(usize, Server)> {
         let of_round =
             |round| alternating_order(Server::ALL.len(), round).map(move |index| (round, Server::ALL[index]));
         (0..rounds)
@@ -132,6 +150,7 @@ impl Servers {
                 let mut running = started.with_context(|| format!("failed to start {server}"))?;
                 match server {
                     Server::Nacos => self.nacos_version = query_version(&running.addresses[0]).await,
+                    Server::WithLogins => production::require_logins(&mut running).await?,
                     Server::Enforcing | Server::Observing => {
                         production::prepare(&mut running, server).await?
                     }
