@@ -16,6 +16,7 @@
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`compared_servers`]: servers started from a
 //!   description; [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network
 //!   delay ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
+//! - [`features`]: each list, search, bulk operation and command at two sizes;
 //! - [`report`]: measures and writes the published benchmarks.
 
 pub mod ai_versions;
@@ -31,6 +32,7 @@ pub mod compared_servers;
 pub mod delay_proxy;
 pub mod dns;
 pub mod fanout;
+pub mod features;
 pub mod fleet;
 pub mod follow;
 pub mod footprint;

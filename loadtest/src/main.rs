@@ -15,6 +15,7 @@ use loadtest::ai_versions::{AiVersionsPlan, COST_RATIO_MAX, measure_ai_versions}
 use loadtest::baseline_server;
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
+use loadtest::features::FeatureOptions;
 use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
@@ -69,6 +70,8 @@ enum Command {
     AiVersions(AiVersionsArguments),
     /// Check that notifications and reads in a child namespace cost little more than in a plain one.
     Inheritance(inheritance_cli::InheritanceArguments),
+    /// Measure each list, search, bulk operation and command at a usual size and at ten times that size.
+    Features(FeatureOptions),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -217,6 +220,9 @@ struct RunArguments {
     /// Name of the fsync counter in the servers' /metrics.
     #[arg(long, default_value = FSYNC_COUNT_METRIC)]
     sync_metric: String,
+    /// Access token for a node that requires logins; several are used round-robin.
+    #[arg(long)]
+    token: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -312,6 +318,7 @@ fn main() -> anyhow::Result<()> {
             Command::McpPolling(polling) => Box::pin(run_mcp_polling(polling)).await,
             Command::AiVersions(arguments) => Box::pin(run_ai_versions(arguments)).await,
             Command::Inheritance(arguments) => Box::pin(inheritance_cli::run(arguments)).await,
+            Command::Features(options) => Box::pin(run_features(&options)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
@@ -440,6 +447,17 @@ async fn run_ai_versions(arguments: AiVersionsArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
+async fn run_features(options: &FeatureOptions) -> anyhow::Result<()> {
+    let report = loadtest::features::run(options).await?;
+    print_line(&report.table)?;
+    anyhow::ensure!(
+        report.marked == 0,
+        "operations that grow faster than their input and output: {}",
+        report.marked
+    );
+    Ok(())
+}
+
 async fn run_mcp_polling(arguments: McpPollingArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let plan = McpPollingPlan {
@@ -479,7 +497,7 @@ async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
             seed: arguments.seed,
             pids: served.pids.clone(),
             sync_metric: arguments.sync_metric.clone(),
-            tokens: Vec::new(),
+            tokens: arguments.token.clone(),
         };
         let figures = run(plan).await?;
         wrong += figures.errors.total();

@@ -77,27 +77,51 @@ pub fn thread_count(pids: &[u32]) -> io::Result<u64> {
     pids.iter().map(of).sum()
 }
 
-/// CPU time of a process's live threads, by thread name. Threads whose names differ only by a numeric suffix are
-/// summed.
-pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
-    let mut found = BTreeMap::<String, Duration>::new();
+/// A live thread.
+#[derive(Debug, Clone)]
+pub struct ThreadUsage {
+    /// The kernel's thread ID.
+    pub id: u32,
+    /// The name, of at most 15 bytes.
+    pub name: String,
+    /// User and system CPU time, with a resolution of nanoseconds.
+    pub cpu: Duration,
+}
+
+/// The live threads of a process.
+pub fn thread_usages(pid: u32) -> io::Result<Vec<ThreadUsage>> {
+    let mut threads = Vec::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {
-        let path = task?.path();
+        let task = task?;
         // A thread may exit while its `/proc` files are being read.
         let (Ok(name), Ok(spent)) = (
-            fs::read_to_string(path.join("comm")),
-            fs::read_to_string(path.join("schedstat")),
+            fs::read_to_string(task.path().join("comm")),
+            fs::read_to_string(task.path().join("schedstat")),
         ) else {
             continue;
         };
-        let name = name
-            .trim()
-            .trim_end_matches(|c: char| c.is_ascii_digit() || c == '-' || c == '#');
+        let id = task.file_name().to_string_lossy().parse();
         let nanos = spent
             .split_ascii_whitespace()
             .next()
             .and_then(|first| first.parse().ok());
-        *found.entry(name.to_owned()).or_default() += Duration::from_nanos(nanos.unwrap_or(0));
+        threads.push(ThreadUsage {
+            id: id.map_err(io::Error::other)?,
+            name: name.trim().to_owned(),
+            cpu: Duration::from_nanos(nanos.unwrap_or(0)),
+        });
+    }
+    Ok(threads)
+}
+
+/// CPU time of a process's live threads, by thread name. Threads whose names differ only by a numeric suffix are
+/// summed.
+pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
+    let mut found = BTreeMap::<String, Duration>::new();
+    for thread in thread_usages(pid)? {
+        let is_suffix = |c: char| c.is_ascii_digit() || c == '-' || c == '#';
+        let name = thread.name.trim_end_matches(is_suffix);
+        *found.entry(name.to_owned()).or_default() += thread.cpu;
     }
     Ok(found)
 }
