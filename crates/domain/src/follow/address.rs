@@ -37,6 +37,10 @@ pub fn normalize_registry_address(input: &str) -> Result<String, AmbiguousAddres
 /// Strips the credentials of the remote registry from a change reason. rnacos 0.3 stored the address
 /// verbatim.
 pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
+    // Every history row that is read gets here, and a search for one character is much cheaper than the ones below.
+    if !reason.contains('@') {
+        return reason.into();
+    }
     let url_start = [SYNCED_CONFIG_MESSAGE_PREFIX, CONFLICT_MESSAGE_PREFIX]
         .iter()
         .find_map(|prefix| Some(reason.find(prefix)? + prefix.len()));

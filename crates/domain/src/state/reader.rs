@@ -294,6 +294,16 @@ impl Reader {
         )
     }
 
+    /// The user who last changed a config, from the tables.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn config_author(&self, key: &ConfigKey) -> Result<Option<String>, ReadError> {
+        let row = self.tables.get(row_codec::CONFIGS, key.as_bytes())?;
+        let author = row.map(row_codec::read_config_author).transpose()?;
+        self.check_not_reloading(author)
+    }
+
     /// Returns a page of a config's history, newest first, including changes to its gray versions.
     ///
     /// # Errors

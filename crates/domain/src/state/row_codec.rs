@@ -352,6 +352,12 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
     })
 }
 
+/// Reads only the user who last changed a config.
+pub(super) fn read_config_author(row: Bytes) -> Result<String, RowError> {
+    let row = wire::ConfigRow::decode(row).map_err(row_error("configs"))?;
+    Ok(row.user)
+}
+
 pub(super) fn gray_key(key: &ConfigKey, name: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(key.as_bytes().len() + 1 + name.len());
     bytes.put_slice(key.as_bytes());

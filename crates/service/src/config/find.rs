@@ -1,9 +1,11 @@
 //! Searches for configs in one namespace or in all.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::Configs;
+use crate::base::error_mapping::table_read_error;
 use crate::search_pattern::SearchPattern;
 use domain::access::VisibilityFilter;
 pub use domain::api::configs::Line;
@@ -118,23 +120,37 @@ impl Configs {
                 }
             });
         }
-        found.sort_unstable_by(order);
-        let shown = found.into_iter().skip(page.offset()).take(page.size);
-        let hits: Result<Vec<ConfigSearchHit>> = shown
+        let hits: Result<Vec<ConfigSearchHit>> = sorted_range(found, page.offset()..wanted, order)
+            .into_iter()
             .map(|entry| self.build_search_hit(entry, &search.content))
             .collect();
         Ok(Page::new(page, total, hits?))
     }
 
     fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<ConfigSearchHit> {
-        let detail = self.detail(&entry.key)?;
+        let author = self.state.config_author(&entry.key).map_err(table_read_error)?;
         Ok(ConfigSearchHit {
             line: first_matching_line(&entry.text(), looked_for),
             gray_count: self.state.gray_versions(&entry.key).as_slice().len(),
             entry,
-            user: detail.map(|detail| detail.user).unwrap_or_default(),
+            user: author.unwrap_or_default(),
         })
     }
+}
+
+/// The items at these positions in the sorted order. Only they are sorted.
+fn sorted_range<T>(mut items: Vec<T>, positions: Range<usize>, order: impl Fn(&T, &T) -> Ordering) -> Vec<T> {
+    if positions.end < items.len() {
+        items.select_nth_unstable_by(positions.end, &order);
+        items.truncate(positions.end);
+    }
+    if positions.start >= items.len() {
+        return Vec::new();
+    }
+    items.select_nth_unstable_by(positions.start, &order);
+    items.drain(..positions.start);
+    items.sort_unstable_by(order);
+    items
 }
 
 fn first_matching_line(content: &str, looked_for: &SearchPattern) -> Option<Line> {
@@ -156,6 +172,17 @@ fn first_matching_line(content: &str, looked_for: &SearchPattern) -> Option<Line
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sorted_range_is_a_slice_of_the_sorted_items() {
+        let items = Vec::from_iter((0..40).map(|number| number * 17 % 40));
+        for start in 0..45 {
+            for end in start..45 {
+                let expected = Vec::from_iter(start..end.min(40));
+                assert_eq!(sorted_range(items.clone(), start..end, Ord::cmp), expected);
+            }
+        }
+    }
 
     #[test]
     fn match_is_shown_with_its_line() {
