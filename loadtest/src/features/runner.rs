@@ -17,6 +17,8 @@ use super::{inputs, request};
 
 /// A read is repeated for this time.
 const READ_DURATION: Duration = Duration::from_millis(50);
+const WAIT_INTERVAL: Duration = Duration::from_millis(100);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct Runner {
     /// The main server, and optionally the one for steps that begin with `other`.
@@ -82,10 +84,26 @@ impl Runner {
                 let response = serde_json::from_slice(&self.execute(&step.action).await?.output)?;
                 self.set_variable(variable, &values_at(&response, pointer)?);
             }
+            Kind::Wait { pointer } => self.wait_for_value(&step.action, pointer).await?,
             Kind::Read(_) => return self.measure_read(&step.action).await.map(Some),
             Kind::Write(_) => return self.measure_write(&step.action).await.map(Some),
         }
         Ok(None)
+    }
+
+    async fn wait_for_value(&mut self, action: &str, pointer: &str) -> anyhow::Result<()> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        loop {
+            let response: Value = serde_json::from_slice(&self.execute(action).await?.output)?;
+            if response.pointer(pointer).is_some_and(|value| !value.is_null()) {
+                return Ok(());
+            }
+            anyhow::ensure!(
+                Instant::now() < deadline,
+                "timed out waiting for {pointer}: {response}"
+            );
+            tokio::time::sleep(WAIT_INTERVAL).await;
+        }
     }
 
     async fn measure_read(&mut self, action: &str) -> anyhow::Result<Cost> {

@@ -17,6 +17,8 @@ pub(super) enum Kind {
     Fill(usize),
     /// Stores the values at a JSON pointer of the response in a variable.
     Capture { variable: String, pointer: String },
+    /// Not measured, and repeated until the response has a value other than null at a JSON pointer.
+    Wait { pointer: String },
     /// Repeated, to measure small costs.
     Read(Growth),
     /// Measured once, together with the work that it causes in the background.
@@ -51,6 +53,9 @@ impl Step {
                 variable: next_word()?.to_owned(),
                 pointer: next_word()?.to_owned(),
             },
+            "wait" => Kind::Wait {
+                pointer: next_word()?.to_owned(),
+            },
             "read" => Kind::Read(Growth::Linear),
             "read-one" => Kind::Read(Growth::Constant),
             "write" => Kind::Write(Growth::Linear),
@@ -66,7 +71,7 @@ impl Step {
     pub(super) fn growth(&self) -> Option<Growth> {
         match self.kind {
             Kind::Read(growth) | Kind::Write(growth) => Some(growth),
-            Kind::Setup | Kind::Fill(_) | Kind::Capture { .. } => None,
+            Kind::Setup | Kind::Fill(_) | Kind::Capture { .. } | Kind::Wait { .. } => None,
         }
     }
 
