@@ -274,10 +274,12 @@ impl Services {
             }
         });
         let process_of = index_by_connection_id(processes);
-        let mut all: BTreeMap<_, CallerGroup> = BTreeMap::new();
+        // Each group comes with the positions of the processes whose configs it already has.
+        let mut all: BTreeMap<_, (CallerGroup, HashSet<usize>)> = BTreeMap::new();
         for one in callers {
             let services = offered.remove(&one.id).unwrap_or_default();
-            let process = process_of.get(&*one.id).and_then(|at| processes.get(*at));
+            let position = process_of.get(&*one.id).copied();
+            let process = position.and_then(|at| processes.get(at));
             let application = match &*one.app {
                 "" | "unknown" => process.map_or("", |process| &process.application),
                 name => name,
@@ -295,7 +297,7 @@ impl Services {
                 address.to_owned(),
                 one.child_namespace.clone(),
             );
-            let callers = all.entry(kind).or_default();
+            let (callers, visited) = all.entry(kind).or_default();
             callers.child_namespace.clone_from(&one.child_namespace);
             callers.services = services;
             callers.application = application.to_owned();
@@ -304,13 +306,17 @@ impl Services {
             if callers.addresses.len() < ADDRESSES_PER_APPLICATION_MAX {
                 callers.addresses.insert(one.ip.clone());
             }
+            let is_new_process = position.is_some_and(|at| visited.insert(at));
+            if !is_new_process {
+                continue;
+            }
             for client in process.into_iter().flat_map(|process| &process.connections) {
                 let configs = used.get(&client.1.id).into_iter().flat_map(|one| &one.configs);
                 let room = DEPENDENCY_LIST_LENGTH_MAX.saturating_sub(callers.configs.len());
                 callers.configs.extend(configs.take(room).map(config_key));
             }
         }
-        let mut all: Vec<_> = all.into_values().collect();
+        let mut all: Vec<_> = all.into_values().map(|(callers, _)| callers).collect();
         all.sort_by_key(|callers| std::cmp::Reverse(callers.count));
         all.truncate(DEPENDENCY_LIST_LENGTH_MAX);
         all
