@@ -4,17 +4,23 @@ use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
+use domain::model::validate::METADATA_MAX;
 use domain::naming::Metadata;
 use engine::error::{Error, Result};
 
 /// Parses metadata. A missing or blank value means no metadata.
 ///
 /// # Errors
-/// The value is neither a JSON object with scalar values nor a list of pairs.
+/// The value is neither a JSON object with scalar values nor a list of pairs, or it has too many fields.
 pub(super) fn parse(text: Option<&str>) -> Result<Metadata> {
     let text = text.unwrap_or_default();
     if text.trim().is_empty() {
         return Ok(Metadata::default());
+    }
+    if has_too_many_fields(text) {
+        return Err(Error::Illegal(format!(
+            "metadata is longer than {METADATA_MAX} characters"
+        )));
     }
     let parsed = match serde_json::from_str::<&RawValue>(text) {
         Ok(value) => from_json(value),
@@ -23,9 +29,18 @@ pub(super) fn parse(text: Option<&str>) -> Result<Metadata> {
     parsed.ok_or_else(|| Error::Invalid(format!("metadata format incorrect:{text}")))
 }
 
+/// Whether the metadata would exceed the highest limit. Each comma is a character of it, or separates two of its keys.
+/// This is checked first, because parsed fields need many times the memory of their text.
+fn has_too_many_fields(text: &str) -> bool {
+    memchr::memchr_iter(b',', text.as_bytes()).count() > METADATA_MAX
+}
+
 /// Metadata from a JSON value; null means none. Values that are not strings are kept exactly as they are written, as in
 /// Java. If 1.10 were parsed as a number, a version would become 1.1.
 pub(super) fn from_json(value: &RawValue) -> Option<Metadata> {
+    if has_too_many_fields(value.get()) {
+        return None;
+    }
     let fields: Option<BTreeMap<String, &RawValue>> = serde_json::from_str(value.get()).ok()?;
     let fields = fields.unwrap_or_default();
     let text = |value: &RawValue| match value.get().as_bytes().first()? {
