@@ -1,4 +1,5 @@
-//! Black-box tests that start real servers, inject faults, and check that the servers uphold their guarantees.
+//! Our own fault injection harness, in the style of Jepsen. It starts real servers, injects faults, and checks that the
+//! servers uphold their guarantees.
 //!
 //! The harness uses only the server binary, its environment variables, the HTTP v1 API and `rnacos cluster`. Every
 //! scenario produces a [`verdict::Report`]: *passed*, *violated*, *void* (too few requests succeeded) or *incomplete* (a

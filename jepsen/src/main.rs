@@ -19,7 +19,7 @@ use jepsen::{
     three_node_example, upgrade, year_simulation,
 };
 
-/// Black-box fault-injection tests against real server processes.
+/// Our own fault injection harness, in the style of Jepsen. It tests real server processes.
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Arguments {
