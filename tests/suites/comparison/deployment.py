@@ -196,13 +196,13 @@ class Deployment:
         return all(contents and contents[-1][1] == NEW_CONTENT for contents in received)
 
     def score(self, window: Period) -> Score:
-        wrong: dict[Expectation, float] = dict.fromkeys(set(Expectation) - {Expectation.UNKNOWN}, 0)
+        wrong: dict[Expectation, list[float]] = {expected: [] for expected in set(Expectation) - {Expectation.UNKNOWN}}
         stale_s = 0.0
         for consumer in self.consumers:
             lists = {service: consumer.lists(service) for service in SERVICES}
             for provider, expected in itertools.product(self.providers, wrong):
                 seconds = wrong_seconds(provider.address, provider.history, expected, lists[provider.service], window)
-                wrong[expected] += seconds
+                wrong[expected].append(seconds)
                 if seconds > 0:
                     print(f"{consumer.name}: {provider.application.name} was not {expected.name} for {seconds:.1f} s")
             stale = [
@@ -211,9 +211,11 @@ class Deployment:
             ]
             stale_s += duration(itertools.chain(*stale), window)
         return Score(
-            missing_s=wrong[Expectation.LISTED],
-            dead_s=wrong[Expectation.GONE],
-            disabled_s=wrong[Expectation.DISABLED],
+            missing_s=sum(wrong[Expectation.LISTED]),
+            dead_s=sum(wrong[Expectation.GONE]),
+            disabled_s=sum(wrong[Expectation.DISABLED]),
+            longest_missing_s=max(wrong[Expectation.LISTED]),
+            longest_dead_s=max(wrong[Expectation.GONE]),
             stale_s=stale_s,
             failed_calls=self.call_results.count(False),
             lost_publishes=sum(map(self.is_lost, self.published_at)),

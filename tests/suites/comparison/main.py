@@ -21,6 +21,8 @@ COLUMNS = {
     "missing_s": "Live provider missing, s",
     "dead_s": "Dead or withdrawn provider listed, s",
     "disabled_s": "Disabled provider listed, s",
+    "longest_missing_s": "Longest missing, s",
+    "longest_dead_s": "Longest dead, s",
     "stale_s": "Stale config, s",
     "failed_calls": "Failed calls",
     "lost_publishes": "Lost publishes",

@@ -34,6 +34,9 @@ class Score:
     missing_s: float = 0
     dead_s: float = 0
     disabled_s: float = 0
+    # The seconds of the worst pair.
+    longest_missing_s: float = 0
+    longest_dead_s: float = 0
     stale_s: float = 0
     failed_calls: int = 0
     lost_publishes: int = 0
