@@ -12,7 +12,7 @@ class Guide:
     def __init__(self, cluster: Cluster, nacos: Registry) -> None:
         self.cluster = cluster
         self.nacos = nacos
-        text = testkit.page("guides/migrate-from-nacos")
+        text = testkit.page("guides/migrate-from-nacos") + testkit.page("guides/migrate-back")
         self.commands = {line for block in testkit.blocks(text, "shell") for line in block.splitlines()}
         self.commands |= set(text.split("`"))
 

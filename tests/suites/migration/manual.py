@@ -46,10 +46,9 @@ def nodes(stack: ExitStack, binary: Path, folder: Path, count: int) -> Node:
     return first
 
 
-def blocks(page: str, secret: str = testkit.PASSWORD, *, is_way_back: bool = False) -> list[str]:
+def blocks(page: str, secret: str = testkit.PASSWORD) -> list[str]:
     """The commands of a guide, with the secret of the test where the page has three dots."""
-    forward, _, back = testkit.page(f"guides/{page}").partition("\n## Migrate back\n")
-    text = back if is_way_back else forward
+    text = testkit.page(f"guides/{page}")
     found = testkit.blocks(text, "shell")
     # Commands within a sentence can go over the end of a line.
     found += [" ".join(command.split()) for command in re.findall(r"`(rnacos export [^`]+)`", text)]
@@ -98,7 +97,7 @@ def from_r_nacos(programs: Programs, folder: Path, count: int) -> int:
 
 
 def way_back(programs: Programs, folder: Path, count: int) -> int:
-    commands = blocks("migrate-from-nacos", is_way_back=True) + blocks("publish-configs")
+    commands = blocks("migrate-back") + blocks("publish-configs")
     with ExitStack() as stack:
         here = nodes(stack, programs.server, folder, count)
         here.shell("echo 'size: 1' | rnacos config put here.yaml -", folder)

@@ -12,7 +12,7 @@ DELAY_S_MAX = 0.2
 # Requests that write are rare, and the ones whose timing matters most.
 WRITE_DELAY_CHANCE, DELAY_CHANCE = 0.3, 0.01
 # Longer than the 10 s that rnacos waits for a response. Together with the delay of instance lists, it is shorter than
-# the 12 s that rnacos allows an unconfirmed write to take effect (docs/guides/sync-limits.md).
+# the 12 s that rnacos allows an unconfirmed write to take effect (docs/reference/migration-limits.md).
 HTTP_HOLD_S_MAX = 10.8
 
 

@@ -178,7 +178,7 @@ impl MigrationSimulation {
             SyncSide::Local => self.cluster.visible_instance(&one.endpoint),
         };
         // The registry sync worker cannot distinguish this console edit from the expiry of a Nacos instance
-        // override; docs/guides/live-migration.md documents the limitation.
+        // override; docs/reference/migration-data.md documents the limitation.
         let is_unclear = side == SyncSide::Remote && self.nacos.is_override_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
