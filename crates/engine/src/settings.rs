@@ -390,7 +390,8 @@ fn load(
     mut sources: Sources,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
 ) -> Result<LoadedSettings, SettingErrors> {
-    let refusals = nacos::compat::adopt(&mut sources, &read_file);
+    let mut refusals = nacos::compat::adopt(&mut sources, &read_file);
+    refusals.bootstrap.extend(sources.bootstrap_refusals());
     sources.detect_existing_data(|dir| {
         let mut files = ["FORMAT", "mark"].iter();
         files.any(|file| read_file(&dir.join(file)).is_ok())

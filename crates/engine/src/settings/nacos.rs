@@ -53,7 +53,7 @@ impl NacosVariableReport {
         }
         let (sentences, names): (Vec<_>, Vec<_>) = self.refusals.iter().cloned().unzip();
         Some(format!(
-            "{}. To allow anyone to read and change all data, remove {} instead",
+            "{}. If you do not want that, remove {} instead",
             sentences.join("; "),
             names.join(" and ")
         ))
@@ -151,9 +151,8 @@ const NACOS_ENV_VARIABLES: &[NacosVariable] = &[
             "RNACOS_RAFT_JOIN_ADDR",
             "RNACOS_RAFT_AUTO_INIT",
         ],
-        effect: NacosVariableHandling::Warned,
-        advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes. Otherwise each node bootstraps its own \
-             cluster",
+        effect: NacosVariableHandling::Refused,
+        advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
     },
     NacosVariable {
         names: &["MEMBER_LIST"],
@@ -338,7 +337,7 @@ pub fn nacos_variables_markdown() -> String {
                     ..
                 },
                 ..,
-            ] => "; if the variable is `true`, the server refuses to bootstrap a cluster",
+            ] => "; otherwise the server refuses to bootstrap a cluster",
             _ => "",
         };
         let advice = same.first().map_or("", |variable| variable.advice);

@@ -374,6 +374,33 @@ impl Sources {
             .collect()
     }
 
+    /// The mistakes with which a node must not create a cluster, because correcting them later does not undo their
+    /// effect: a misspelled setting, and a secret that is the name of a variable.
+    pub(super) fn bootstrap_refusals(&self) -> Vec<String> {
+        let is_misspelled = |name: &&str| {
+            let spelled = normalize_name(name);
+            let is_unsupported = UNSUPPORTED_VARIABLES
+                .iter()
+                .any(|variable| variable.name == spelled);
+            spelled.starts_with("RNACOS_") && !is_unsupported && closest_setting(&spelled).is_some()
+        };
+        let misspelled = self.unknown_names().into_iter().filter(is_misspelled);
+        let mut reasons = Vec::from_iter(misspelled.filter_map(|name| self.explain_unknown_name(name)));
+
+        for setting in SETTINGS.iter().filter(|setting| setting.secret) {
+            if self
+                .value(setting.name)
+                .is_some_and(|value| is_variable_reference(&value))
+            {
+                reasons.push(format!(
+                    "{} is the name of a variable that was not expanded: replace it with the secret",
+                    setting.name
+                ));
+            }
+        }
+        reasons
+    }
+
     /// Explains why an unknown or unsupported variable has no effect.
     fn explain_unknown_name(&self, name: &str) -> Option<String> {
         if CLI_VARIABLES.contains(&name) || name == super::exposure::IMAGE_VARIABLE {
@@ -449,6 +476,12 @@ impl Sources {
 /// Normalizes a name to the spelling used for settings.
 fn normalize_name(name: &str) -> String {
     name.to_ascii_uppercase().replace(['-', '.'], "_")
+}
+
+/// Whether the whole value is `${NAME}` or `$(NAME)`.
+fn is_variable_reference(value: &str) -> bool {
+    let is_enclosed = |start: &str, end: char| value.starts_with(start) && value.ends_with(end);
+    is_enclosed("${", '}') || is_enclosed("$(", ')')
 }
 
 fn without_quotes(text: &str) -> String {

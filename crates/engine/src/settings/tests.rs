@@ -536,3 +536,38 @@ fn old_secret_in_environment_is_reported() {
     assert!(warnings("the-new-one").is_empty());
     assert!(warnings("\"the-new-one\"").is_empty());
 }
+
+#[test]
+fn misspelled_setting_or_unexpanded_secret_creates_no_cluster() {
+    let refusal = |name, value| {
+        let loaded = load_settings(&[], &[(name, value)], "").expect("valid settings");
+        loaded.settings.cluster.start_refusal
+    };
+    for (name, value, expected) in [
+        (
+            "RNACOS_RAFT_JOIN_ADDRESS",
+            "10.0.0.1:9848",
+            "did you mean RNACOS_RAFT_JOIN_ADDR?",
+        ),
+        (
+            "RNACOS_INIT_ADMIN_PASSWORD",
+            "${ADMIN_PASSWORD}",
+            "was not expanded",
+        ),
+        (
+            "RNACOS_CLUSTER_TOKEN",
+            "$(CLUSTER_TOKEN_OF_PRODUCTION)",
+            "was not expanded",
+        ),
+    ] {
+        let found = refusal(name, value).unwrap_or_default();
+        assert!(found.contains(expected), "{name}: {found}");
+    }
+    for (name, value) in [
+        ("RNACOS_INIT_ADMIN_PASSWORD", "a-${password}"),
+        ("RNACOS_SERVICE_HOST", "10.0.0.1"),
+        ("RNACOS_URL", "http://10.0.0.1:8848"),
+    ] {
+        assert_eq!(refusal(name, value), None, "{name}");
+    }
+}
