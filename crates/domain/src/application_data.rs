@@ -153,15 +153,18 @@ fn is_revision(group: &str) -> bool {
     group.len() == 32 && group.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Whether this is a qualified Java name. Dubbo replaces the `$` of a nested type with underscores.
+/// Whether this is the name of a type, with or without a package. Dubbo replaces the `$` of a nested type with
+/// underscores.
 fn is_interface_name(name: &str) -> bool {
-    let Some((_, type_name)) = name.rsplit_once('.') else {
-        return false;
+    let is_type_name = match name.rsplit_once('.') {
+        Some((_, type_name)) => type_name.contains(char::is_uppercase) && !type_name.contains('-'),
+        None => {
+            name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase) && !name.contains('-')
+        }
     };
-    let is_name_character = |character: char| character.is_alphanumeric() || matches!(character, '_' | '.');
-    name.chars().all(is_name_character)
-        && type_name.contains(char::is_uppercase)
-        && !has_config_extension(name)
+    let is_name_character =
+        |character: char| character.is_alphanumeric() || matches!(character, '_' | '.' | '-');
+    is_type_name && name.chars().all(is_name_character) && !has_config_extension(name)
 }
 
 fn is_application_name(name: &str) -> bool {
@@ -181,6 +184,8 @@ mod tests {
             ("mapping", "com.example.OrderService"),
             ("mapping", "com.example.orderService"),
             ("mapping", "shop.Shop___Stock"),
+            ("mapping", "Greeter"),
+            ("mapping", "com.example.user-api.UserProvider"),
             ("mapping-com.example.OrderService", "order"),
         ];
         for (group, data_id) in mappings {
@@ -216,6 +221,8 @@ mod tests {
             ("dubbo", "order.tag-router"),
             ("dubbo", "order.MESHAPPRULE"),
             ("mapping", "routes"),
+            ("mapping", "ROUTES"),
+            ("mapping", "Shop-Routes"),
             ("mapping", "routes.yaml"),
             ("mapping", "Routes.JSON"),
             ("mapping-rules", "order"),
