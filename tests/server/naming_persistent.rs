@@ -148,6 +148,15 @@ async fn new_cluster_checks_instances_unless_they_are_synced() {
     let report = format!("/nacos/v1/ns/health/instance?{remote_instance}&healthy=false");
     source.put(&report).await.assert_ok();
     wait_until("the health is synced", async || is_synced(false).await).await;
+
+    // The provider accepts connections, so the end of the sync would give it traffic again.
+    let finish = server.delete(super::follow::SYNC_PATH).await;
+    assert!(
+        finish.body.contains("passes the health check of this cluster"),
+        "{}",
+        finish.body
+    );
+    assert!(is_synced(false).await);
     server.close().await;
     source.close().await;
 }

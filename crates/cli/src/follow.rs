@@ -40,11 +40,11 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let same_as = without_credentials(same_as.as_deref().unwrap_or_default());
             let mut extra_params = vec![
                 ("sameAs", same_as.as_str()),
-                ("configs", configs.as_str()),
                 ("decrypt", if *decrypt { "true" } else { "false" }),
                 ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
+            extra_params.extend(configs.map(|winner| ("configs", winner.as_str())));
             extra_params.extend(namespaces.as_deref().map(|ids| ("namespaces", ids)));
             context.client.set_response_timeout(COMPARISON_TIMEOUT);
             start_sync(&mut context, remote, &extra_params, *yes).await

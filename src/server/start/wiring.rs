@@ -92,6 +92,7 @@ pub(crate) fn build_services(
         namespaces: Namespaces::new(&shared),
         registry: Arc::clone(&registry),
         resources: Arc::clone(&ai.resources),
+        probes: observers.checks.probe_runner(),
     };
     let migration = build_migration_services(&shared, &access, follower);
     let operation = build_operational_services(from, &shared, &configs.releases.resolver);

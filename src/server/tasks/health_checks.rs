@@ -39,14 +39,18 @@ impl HealthCheckRunner {
         let setting = settings.health_checks;
         let state_for_default = Arc::clone(&reader);
         let state_for_sync = Arc::clone(&reader);
+        let discovery_for_sync = Arc::clone(&discovery);
         let probes = ProbeRunner::new(ProbeRunnerParams {
             allowed: Box::new(move || allowed_checks(setting, &state_for_default)),
             is_exempt: Box::new(move |instance| {
                 let reader = Arc::clone(&state_for_sync);
-                Box::pin(async move { setting.is_none() && has_remote_health(reader, instance).await })
+                let is_checked_by_default = setting.is_none() && discovery_for_sync.is_expiry_enabled();
+                Box::pin(async move { is_checked_by_default && has_remote_health(reader, instance).await })
             }),
             prober: Arc::new(Prober::new(guard)),
-            is_responsible: Box::new(move |service| discovery.is_health_checker(service)),
+            is_responsible: Box::new(move |service| {
+                discovery.is_expiry_enabled() && discovery.is_health_checker(service)
+            }),
             report: Box::new(move |changes| {
                 let handle = way.get().cloned();
                 Box::pin(async move {

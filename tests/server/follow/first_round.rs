@@ -40,6 +40,22 @@ async fn repeated_start_keeps_the_namespaces_and_widening_needs_a_confirmation()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn repeated_start_keeps_the_winner_of_conflicts() {
+    let nacos = MockNacos::start();
+    let server = TestServer::start_open().await;
+    for (given, expected) in [
+        ("&configs=ours", "ours"),
+        ("", "ours"),
+        ("&configs=theirs", "theirs"),
+    ] {
+        let form = format!("url={}{given}", nacos.url);
+        server.post(SYNC_PATH, &form).await.assert_ok();
+        assert_eq!(sync_status(&server).await["decides"], expected, "{given}");
+    }
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn dropping_a_namespace_needs_a_confirmation_and_counts_as_its_finish() {
     let nacos = MockNacos::start();
     nacos.publish("g", "db", "current");

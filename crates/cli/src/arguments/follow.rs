@@ -10,9 +10,10 @@ pub(crate) enum FollowCommand {
     Nacos {
         #[command(flatten)]
         remote: RemoteRegistryArgs,
-        /// Registry whose version wins if a config was changed in both registries.
-        #[arg(long, value_enum, default_value_t = ConflictWinner::Theirs)]
-        configs: ConflictWinner,
+        /// Registry whose version wins if a config was changed in both registries. A running sync keeps its choice
+        /// [default: theirs].
+        #[arg(long, value_enum)]
+        configs: Option<ConflictWinner>,
         /// Sync only these namespaces, separated by commas. A running sync keeps its namespaces unless you pass a list,
         /// or '' for all [default: all].
         #[arg(short, long, value_name = "IDS")]

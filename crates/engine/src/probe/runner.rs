@@ -171,6 +171,33 @@ impl ProbeRunner {
             .collect()
     }
 
+    /// Checks each exempt instance once, and stores nothing. Returns those whose health will change when their exemption
+    /// ends, each with its new health.
+    pub async fn predict_changes_of_exempt_instances(self: &Arc<Self>) -> Vec<(InstanceKey, bool)> {
+        let mut probes = self.schedule.lock().all_probes();
+        probes.retain(|(probe, _)| self.is_checker_allowed(&probe.checker));
+        let mut changes = Vec::new();
+        for batch in probes.chunks(CONCURRENT_CHECKS_MAX) {
+            let predict = |(probe, is_healthy)| Arc::clone(self).predict_change(probe, is_healthy);
+            let checks = JoinSet::from_iter(batch.iter().cloned().map(predict));
+            changes.extend(checks.join_all().await.into_iter().flatten());
+        }
+        changes.sort();
+        changes
+    }
+
+    async fn predict_change(self: Arc<Self>, probe: Probe, was_healthy: bool) -> Option<(InstanceKey, bool)> {
+        if !(self.parts.is_exempt)(probe.instance.clone()).await {
+            return None;
+        }
+        let is_healthy = match self.parts.prober.check(&probe).await {
+            ProbeResult::Healthy { .. } => true,
+            ProbeResult::TransientFailure(_) | ProbeResult::DefiniteFailure(_) => false,
+            ProbeResult::Forbidden | ProbeResult::Skipped => return None,
+        };
+        (is_healthy != was_healthy).then_some((probe.instance, is_healthy))
+    }
+
     /// Runs health checks as they become due; never returns.
     ///
     /// # Cancel safety

@@ -322,6 +322,21 @@ impl ProbeSchedule {
         }
     }
 
+    /// A check for every instance, with its stored health. The schedule does not change.
+    pub fn all_probes(&self) -> Vec<(Probe, bool)> {
+        let probes = self.instances.iter().map(|(instance, checked)| {
+            let (checker, port) = self.checker_and_port(instance);
+            let probe = Probe {
+                instance: instance.clone(),
+                port,
+                checker,
+                number: checked.number,
+            };
+            (probe, checked.healthy)
+        });
+        probes.collect()
+    }
+
     /// When the next check is due. That check may have become stale by then.
     pub fn next_due_ms(&self) -> Option<u64> {
         self.due.keys().next().map(|(at_ms, _)| *at_ms)

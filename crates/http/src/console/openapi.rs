@@ -118,7 +118,8 @@ const SYNC_PARAMETERS: &[Parameter] = parameters! {
     Optional "remoteUser": String, "User name for the remote registry.";
     Optional "remotePassword": String, "Password for the remote registry.";
     Optional "configs": String,
-        "Which registry wins a config conflict: `theirs` (the remote one, by default) or `ours`.";
+        "Which registry wins a config conflict: `theirs` (the remote one) or `ours`. The default is that of the \
+        running migration, or else `theirs`.";
     Optional "namespaces": String, "Comma-separated namespace IDs; empty for all. The default is those of the running \
         migration, or else all.";
     Optional "confirmed": bool, "Accepts the writes that the plan marks with `needsConfirmation`.";

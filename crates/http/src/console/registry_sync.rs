@@ -188,6 +188,7 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         take_over: call.params.flag("takeOver")?.unwrap_or(false),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         keeps_namespaces: call.params.get("namespaces").is_none(),
+        keeps_conflict_winner: given("configs").is_empty(),
         is_confirmed: call.params.flag("confirmed")?.unwrap_or(false),
     };
     Ok((task, options))

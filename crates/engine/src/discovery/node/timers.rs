@@ -63,9 +63,7 @@ impl Discovery {
         let begun_anew = self.record_tick(&mut shared, now_ms);
         let this = &mut *shared;
         this.registry.set_memory_limit(self.capacity.registry_bytes_max());
-        if !self.expiry_enabled.load(Ordering::Acquire)
-            || injected_bugs::is_enabled(ServerBug::DeadInstancesRemain)
-        {
+        if !self.is_expiry_enabled() || injected_bugs::is_enabled(ServerBug::DeadInstancesRemain) {
             // Instances do not expire, but tombstones and instances retained for reconnecting clients expire as usual.
             this.registry.renew_heartbeat_deadlines(now_ms);
         }
@@ -106,6 +104,11 @@ impl Discovery {
             && registry.service_count() == 0
             && registry.local_record_count() == 0
             && !self.in_use_recorded.load(Ordering::Relaxed)
+    }
+
+    /// Whether the switch `check` of Nacos is on.
+    pub fn is_expiry_enabled(&self) -> bool {
+        self.expiry_enabled.load(Ordering::Acquire)
     }
 
     /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets

@@ -32,6 +32,8 @@ pub struct SyncDependencies {
     pub registry: Arc<ServiceRegistry>,
     /// Prompts and skills of this cluster.
     pub resources: Arc<AiResources>,
+    /// Health checks of this node.
+    pub probes: Arc<engine::probe::ProbeRunner>,
 }
 
 /// The registry sync worker, which runs on the leader.

@@ -26,6 +26,7 @@ use domain::model::ServiceKey;
 use domain::naming::LocalInstances;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
+use engine::probe::InstanceKey;
 use migration::difference::{Difference, DifferenceRule, Finding};
 
 /// The reason why a paused sync cannot be finished.
@@ -136,6 +137,8 @@ impl RegistrySync {
             findings.extend(report.failures.iter().filter_map(|line| classify_failure(line)));
         }
         findings.extend(compared);
+        let health_changes = dependencies.probes.predict_changes_of_exempt_instances().await;
+        findings.extend(health_changes.into_iter().map(describe_health_change));
         if is_compared {
             findings.extend(Box::pin(account_findings(self, &task)).await?);
         }
@@ -165,6 +168,22 @@ impl RegistrySync {
             read.map(|()| records)
         });
         Ok(records.await?)
+    }
+}
+
+/// Reports a persistent instance that this cluster's health checks will judge differently than the remote registry.
+fn describe_health_change(((service, endpoint), is_healthy): (InstanceKey, bool)) -> Finding {
+    let reason = if is_healthy {
+        "it is unhealthy in the remote registry, but passes the health check of this cluster, so it would get traffic; \
+         change the health check of its service"
+    } else {
+        "it is healthy in the remote registry, but fails the health check of this cluster, so it would get no traffic; \
+         let the nodes reach it, or change the health check of its service"
+    };
+    Finding {
+        item: SyncKey::Persistent(service, endpoint).to_string(),
+        reason: reason.to_owned(),
+        difference: Difference::Outdated,
     }
 }
 

@@ -36,6 +36,8 @@ pub struct SyncOptions {
     pub same_as: Option<RegistryId>,
     /// Whether the request names no namespaces, so that a running migration keeps its own.
     pub keeps_namespaces: bool,
+    /// Whether the request names no winner of conflicts, so that a running migration keeps its own.
+    pub keeps_conflict_winner: bool,
     /// Whether an operator has confirmed the writes of the first round.
     pub is_confirmed: bool,
 }
@@ -209,6 +211,9 @@ impl RegistrySync {
             }
             if is_dry_run && options.keeps_namespaces && running_task.is_active_migration() {
                 task.namespaces.clone_from(&running_task.namespaces);
+            }
+            if is_dry_run && options.keeps_conflict_winner && running_task.is_active_migration() {
+                task.conflict_winner = running_task.conflict_winner;
             }
         }
         let task_with_old_address = running_task.filter(|(running_task, _)| running_task.url != task.url);
