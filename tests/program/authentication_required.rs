@@ -317,6 +317,24 @@ fn imported_administrator_of_0_7_counts() {
 }
 
 #[test]
+fn restore_warns_if_it_leaves_authentication_off() {
+    let site = Site::new(Requirement::Switch, "RNACOS_ENABLE_OPEN_API_AUTH=observe");
+    let node = site.start();
+    site.run("backup complete.backup");
+    site.run("backup partial.backup --without-users");
+    node.stop();
+    std::fs::remove_dir_all(site.path().join("db")).expect("the data directory");
+
+    for (file, is_off) in [("complete.backup", false), ("partial.backup", true)] {
+        let restore =
+            run_and_capture_output(operator_command(site.path()).args(["restore", file, "--dry-run"]));
+        let output = String::from_utf8_lossy(&restore.stderr);
+        assert!(restore.status.success(), "{output}");
+        assert_eq!(output.contains("will need no login"), is_off, "{output}");
+    }
+}
+
+#[test]
 fn public_password_of_administrator_is_reported_until_it_changes() {
     let site = Site::new(Requirement::Setting, "RNACOS_PASSWORD_POLICY=none");
     let node = site.start();

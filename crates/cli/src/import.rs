@@ -52,6 +52,11 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     {
         crate::typo_hints::check_new_namespace(&mut context.client, namespace).await?;
     }
+    if let ImportOrigin::Zip { file, namespace, .. } = &origin
+        && let Some(source) = migration::archive::source_namespace(file)
+    {
+        crate::namespace_keys::check_copy(&mut context, source.as_str(), namespace, "").await?;
+    }
     if !context.forces_namespace {
         origin.check_namespaces(&filter).await?;
     }

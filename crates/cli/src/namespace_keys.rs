@@ -7,6 +7,7 @@ use crate::config::plan::namespace_exists;
 use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::configs::NamespaceSettingsView;
+use domain::api::promotion::check_verbatim_copy;
 use domain::model::NamespaceId;
 
 const SETTINGS_API_PATH: &str = "/v3/console/rnacos/namespaces";
@@ -62,6 +63,28 @@ pub(crate) async fn fetch_settings(context: &mut Context) -> Result<Vec<Namespac
         .request_extension(Method::GET, SETTINGS_API_PATH, &[])
         .await?;
     parse_response(&response)
+}
+
+/// Rejects a copy from another namespace that would replace environment-specific keys. `advice` ends the message.
+pub(crate) async fn check_copy(
+    context: &mut Context,
+    source: &str,
+    target: &str,
+    advice: &str,
+) -> Result<(), Failure> {
+    let source = NamespaceId::new(source);
+    let target = NamespaceId::new(target);
+    if source == target || !context.client.is_rnacos().await? {
+        return Ok(());
+    }
+
+    let views = fetch_settings(context).await?;
+    let view = views
+        .into_iter()
+        .find(|view| view.namespace_id == target.as_public_str());
+    let has_keys = view.is_some_and(|view| view.has_environment_keys);
+    check_verbatim_copy(&source, &target, has_keys)
+        .map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}{advice}")))
 }
 
 async fn fetch_keys(context: &mut Context, id: &str) -> Result<Vec<String>, Failure> {

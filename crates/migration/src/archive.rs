@@ -100,6 +100,12 @@ pub fn read_archive(
     report_metadata_mismatches(unlisted, missing, each)
 }
 
+/// The namespace from which an archive was exported. `None` if it names none, or if [`read_archive`] would reject it.
+pub fn source_namespace(path: &Path) -> Option<NamespaceId> {
+    let archive = Archive::open(Box::new(File::open(path).ok()?)).ok()?;
+    archive.namespace().cloned()
+}
+
 /// The configs that describe what runs in another namespace.
 fn held_configs(archive: &mut Archive, target: &NamespaceId, confirmed: &[String]) -> Result<HeldConfigs> {
     let mut copy = EntryCopy::new(target);

@@ -24,6 +24,58 @@ fn proposed_content(server: &TestServer, result: &Value) -> Value {
 }
 
 #[test]
+fn marks_of_linked_namespaces_apply() {
+    for (marked, target) in [("common", "prod"), ("prod", "common")] {
+        let server = TestServer::start();
+        server.write("test", "host: mysql.test\npool: 20\n");
+        server.write("prod", "host: mysql.prod\npool: 10\n");
+        server.run_ok("namespace add common");
+        server.run_ok("config put shop.yaml test");
+        server.run_ok("config put shop.yaml prod -n common");
+        server.run_ok("namespace parent prod common");
+        server.run_ok(&format!("namespace keys {marked} --add host"));
+
+        server.run_ok("config pull pulled");
+        server
+            .run(&format!("config push pulled -n {target} --force --yes"))
+            .assert_exit(1, "environment-specific keys");
+        if target == "prod" {
+            server.run_ok("namespace parent prod --none --copy");
+            assert_eq!(server.run_json("namespace keys prod"), json!(["host"]));
+            server.run_ok("namespace keys prod --remove host");
+            server.run_ok("namespace parent prod common");
+        }
+
+        server.run_ok(&format!("config promote public {target} --yes"));
+        assert_eq!(
+            server.run_ok(&format!("config get shop.yaml -n {target}")),
+            PROMOTED_CONTENT
+        );
+    }
+}
+
+#[test]
+fn other_copies_do_not_replace_marked_keys() {
+    let server = server_with_marked_key("");
+    server.run_ok("config pull pulled");
+    server.run_ok("export zip test.zip");
+    server.run_ok("backup test.backup");
+    for copy in [
+        "config push pulled -n prod --force --yes",
+        "import zip test.zip -n prod --policy overwrite",
+        "restore test.backup --configs-of public --as prod --yes",
+    ] {
+        server
+            .run(copy)
+            .assert_exit(1, "environment-specific keys of prod");
+    }
+    assert_eq!(
+        server.run_ok("config get shop.yaml -n prod"),
+        "host: mysql.prod\npool: 10\n"
+    );
+}
+
+#[test]
 fn keys_are_marked_and_listed() {
     let server = TestServer::start();
     assert_eq!(server.run_json("namespace keys prod"), json!([]));

@@ -44,6 +44,7 @@ async fn namespace_settings_require_write_or_admin_permission() {
         "namespaceId": "prod",
         "colour": "red",
         "mayDiffer": ["db.url"],
+        "hasEnvironmentKeys": true,
         "syntax": {"mode": "off", "patterns": []},
         "rules": [],
     }]);

@@ -5,7 +5,7 @@ use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_
 use crate::ai::server_promotion::ServerPromotion;
 use crate::arguments::backup::RestoreCommand;
 use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies, publish_with_notes};
-use crate::output::{format_count, sanitize_line};
+use crate::output::{format_count, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::ai::entries::EntryPart;
 use domain::model::{NamespaceId, format_date_time};
@@ -37,6 +37,15 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         && let Some(refusal) = settings.missing_choice_refusal()
     {
         return Err(Failure::Failed(format!("nothing was changed: {refusal}")));
+    }
+    if exposure != Exposure::Local
+        && !counts.is_authentication_switched_on
+        && !settings.access.requires_logins()
+    {
+        warn(
+            "applications will need no login, because this backup does not turn the authentication switch on; to \
+             require one, start the node with RNACOS_ENABLE_OPEN_API_AUTH=true",
+        );
     }
     if command.dry_run {
         backup.check_restore_directory(dir)?;
@@ -78,11 +87,6 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     } else if exposure == Exposure::BySwitch {
         report.push_str(
             "\nThe node serves other machines and requires logins, because the authentication switch is on in this backup",
-        );
-    } else if !counts.is_authentication_switched_on && !settings.access.requires_logins() {
-        report.push_str(
-            "\nApplications need no login, because the authentication switch is off in this backup. To require one, \
-             start the node with RNACOS_ENABLE_OPEN_API_AUTH=true",
         );
     }
     for (activity, count) in &counts.activities {
@@ -182,6 +186,7 @@ async fn restore_configs(
     let mut context = Context::open(&command.server, settings)?
         .check_namespaces(&[target])
         .await?;
+    crate::namespace_keys::check_copy(&mut context, namespace, target, "").await?;
     print_error(
         "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",
     );

@@ -17,8 +17,9 @@ use crate::config::directory_scan::{ConfigDirListing, ConfigFile};
 use crate::config::plan::{DesiredConfig, PlanOptions, PushPlan, PushSource, namespace_exists};
 use crate::config::text_file::read_config;
 use crate::output::{sanitize_line, warn};
-use crate::{CommandResult, Context, Exit, Failure};
+use crate::{CommandResult, Context, Exit, Failure, namespace_keys};
 use client::{Attributes, ReleaseOptions};
+use domain::archive::STATE_FILE_NAME;
 use domain::model;
 use domain::secret::reference;
 use engine::terminal::print_error;
@@ -32,7 +33,13 @@ pub(super) async fn push(
     options: &DirectoryOptions,
 ) -> CommandResult {
     let mut source = read_source(dir, group, &options.excluded, options.prune)?;
-    let namespace = select_namespace(&mut source, &options.namespace)?;
+    let state = StateFile::read(dir)?;
+    let pulled_from = state.as_ref().map(|state| state.namespace().to_owned());
+    let namespace = select_namespace(&mut source, state, &options.namespace)?;
+    if let Some(pulled_from) = pulled_from {
+        let advice = format!(". If the files already have its values, delete {STATE_FILE_NAME}");
+        namespace_keys::check_copy(&mut context, &pulled_from, &namespace, &advice).await?;
+    }
     let plan = PushPlan::build(&mut context, &namespace, source, release_options).await?;
     let plan_options = PlanOptions {
         message,
@@ -52,7 +59,7 @@ pub(super) async fn diff(mut context: Context, command: &DiffCommand) -> Command
         )));
     }
     let mut source = read_source(dir, command.group.as_deref(), &command.excluded, command.prune)?;
-    let namespace = select_namespace(&mut source, &command.namespace)?;
+    let namespace = select_namespace(&mut source, StateFile::read(dir)?, &command.namespace)?;
     // A proposal has the fewest conflicts, and is all that a user with read permission can push.
     let options = ReleaseOptions {
         is_proposed: true,
@@ -125,8 +132,11 @@ fn warn_if_secrets_are_needed(config: &DesiredConfig, dir: &Path, namespace: &st
 }
 
 /// Returns the namespace to compare a directory with, and gives the source what the directory has pulled from it.
-fn select_namespace(source: &mut PushSource<'_>, given: &DirectoryNamespace) -> Result<String, Failure> {
-    let state = StateFile::read(source.dir)?;
+fn select_namespace(
+    source: &mut PushSource<'_>,
+    state: Option<StateFile>,
+    given: &DirectoryNamespace,
+) -> Result<String, Failure> {
     let namespace = state_file::select_namespace(source.dir, state.as_ref(), given)?;
     source.state = state.filter(|state| state.is_of_namespace(&namespace));
     Ok(namespace)

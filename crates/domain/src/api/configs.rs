@@ -155,6 +155,9 @@ pub struct NamespaceSettingsView {
     /// The color and the environment-specific keys.
     #[serde(flatten)]
     pub settings: Settings,
+    /// Whether the namespace, an ancestor or a descendant marks any key as environment-specific.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_environment_keys: bool,
     /// The syntax check.
     pub syntax: syntax::Rules,
     /// The approval rules.

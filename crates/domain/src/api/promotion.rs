@@ -5,7 +5,27 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::configs::ConfigKeyJson;
-use crate::model::{Attributes, SecretPins};
+use crate::model::{Attributes, NamespaceId, SecretPins};
+
+/// Checks a copy that takes contents as they are, such as an import. Only a promotion keeps the values of the target.
+///
+/// # Errors
+/// The namespaces differ, and the target has environment-specific keys.
+pub fn check_verbatim_copy(
+    source: &NamespaceId,
+    target: &NamespaceId,
+    target_has_keys: bool,
+) -> Result<(), String> {
+    if source == target || !target_has_keys {
+        return Ok(());
+    }
+    Err(format!(
+        "the configs are from namespace {}, and may replace the environment-specific keys of {}; copy them into \
+         another namespace, and promote them from there",
+        source.as_public_str(),
+        target.as_public_str()
+    ))
+}
 
 /// The configs to promote or clone, and how. Unknown fields are rejected.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]

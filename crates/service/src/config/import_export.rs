@@ -21,6 +21,7 @@ use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::entries::restore_agent_tag;
 use domain::ai::mcp;
+use domain::api::promotion::check_verbatim_copy;
 use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
@@ -207,9 +208,14 @@ impl Configs {
     /// Publishes the configs of a file.
     ///
     /// # Errors
-    /// The namespace does not exist. Errors for individual configs are part of the result.
+    /// The namespace does not exist, or has environment-specific keys and is not the archive's. Errors for individual
+    /// configs are part of the result.
     pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
+        if let Some(source) = archive.namespace() {
+            let keys = self.environment_keys(&target.namespace)?;
+            check_verbatim_copy(source, &target.namespace, !keys.is_empty()).map_err(Error::Invalid)?;
+        }
         let (archive, held_back) = self.hold_back_from_archive(archive, &target.namespace).await?;
         let target = &held_back.exclude_from(target);
         let configs = archive.configs();

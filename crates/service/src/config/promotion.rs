@@ -81,9 +81,9 @@ pub fn plan_promotion(
     let sources = BTreeSet::from_iter(page.configs.iter().map(|selected| selected.source.namespace_id()));
     for source in sources.iter().filter(|source| **source != target) {
         for namespace in [source, &target] {
-            if permissions.can_read_namespace(namespace) {
-                shown_marks.extend(configs.environment_keys(namespace)?);
-            }
+            let mut readable = configs.with_linked_namespaces(namespace);
+            readable.retain(|linked| permissions.can_read_namespace(linked));
+            shown_marks.extend(configs.marked_keys(readable)?);
         }
     }
     plan.environment_keys = Vec::from_iter(shown_marks);
@@ -96,10 +96,36 @@ pub fn plan_promotion(
 }
 
 impl Configs {
-    /// The keys that a namespace marks as environment-specific.
-    pub(super) fn environment_keys(&self, namespace: &NamespaceId) -> Result<BTreeSet<String>> {
-        let settings = SettingsDocumentStore::new(&self.log, &self.state).get::<Settings>(namespace)?;
-        Ok(settings.unwrap_or_default().may_differ)
+    /// The environment-specific keys of a namespace. Those of its ancestors and descendants count too, because they
+    /// share configs with it.
+    pub(crate) fn environment_keys(&self, namespace: &NamespaceId) -> Result<BTreeSet<String>> {
+        self.marked_keys(self.with_linked_namespaces(namespace))
+    }
+
+    fn with_linked_namespaces(&self, namespace: &NamespaceId) -> Vec<NamespaceId> {
+        let links = self.state.namespace_links();
+        let mut all = links.descendants(namespace.as_str());
+        all.extend(links.ancestors(namespace.as_str()).cloned());
+        all.push(namespace.clone());
+        all
+    }
+
+    /// The keys that these namespaces mark themselves.
+    pub(crate) fn marked_keys(
+        &self,
+        namespaces: impl IntoIterator<Item = NamespaceId>,
+    ) -> Result<BTreeSet<String>> {
+        let documents = SettingsDocumentStore::new(&self.log, &self.state);
+        let mut keys = BTreeSet::new();
+        for namespace in namespaces {
+            keys.extend(
+                documents
+                    .get::<Settings>(&namespace)?
+                    .unwrap_or_default()
+                    .may_differ,
+            );
+        }
+        Ok(keys)
     }
 
     /// The marks that apply to a copy: those of both namespaces, and none within one namespace.

@@ -42,7 +42,10 @@ impl Services {
             let settings = documents.get::<Settings>(&namespace.id);
             let syntax = documents.get::<syntax::Rules>(&namespace.id);
             let errors = [settings.as_ref().err(), syntax.as_ref().err()];
+            let keys = self.configs.environment_keys(&namespace.id);
             NamespaceSettingsView {
+                // Marks that cannot be read may protect a key.
+                has_environment_keys: !keys.is_ok_and(|keys| keys.is_empty()),
                 namespace_id: namespace.id.as_public_str().to_owned(),
                 errors: errors.into_iter().flatten().map(ToString::to_string).collect(),
                 settings: settings.ok().flatten().unwrap_or_default(),

@@ -67,6 +67,11 @@ impl PulledConfig {
 }
 
 impl StateFile {
+    /// The namespace from which the directory was pulled.
+    pub(super) fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
     pub(super) fn new(namespace: &str) -> StateFile {
         StateFile {
             namespace: NamespaceId::new(namespace).as_public_str().to_owned(),

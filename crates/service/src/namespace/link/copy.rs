@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::config::{PublishRequest, RawConfigName};
+use crate::namespace::settings::SettingsChange;
 use crate::release::{Release, config_display_name};
 use crate::service_layer::Services;
 use domain::api::links::{LinkChange, SourceChanges};
@@ -39,9 +40,24 @@ impl Services {
         change.warnings.extend(released.warnings);
 
         if !change.is_dry_run {
+            self.copy_inherited_marks(caller, id).await?;
             self.namespaces.set_link(id, None, caller).await?;
         }
         Ok(change)
+    }
+
+    /// The copies keep the environment-specific keys that the ancestors have marked.
+    async fn copy_inherited_marks(&self, caller: &Caller, id: &NamespaceId) -> Result<()> {
+        let links = self.namespaces.state.namespace_links();
+        let allowed = self.configs.marked_keys(links.ancestors(id.as_str()).cloned())?;
+        if allowed.is_empty() {
+            return Ok(());
+        }
+        let change = SettingsChange {
+            allowed,
+            ..SettingsChange::default()
+        };
+        self.change_namespace_settings(caller, id, &change).await
     }
 
     /// A copy of the stable version would silently end such a release for the clients of the child.
