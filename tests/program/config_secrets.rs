@@ -267,7 +267,8 @@ fn invalid_input_changes_nothing() {
     for (command, input, reason) in [
         ("secret set db -n prod", "", "must not be empty"),
         ("secret set db -n prod", &"x".repeat((64 << 10) + 1), "64 KiB"),
-        ("secret set db -n prod", "\"unclosed-marked", "line 1"),
+        ("secret set db -n prod", "\"unclosed-marked", "not valid YAML"),
+        ("secret set db -n prod --force", "\"unclosed-marked", "line 1"),
         ("secret set a/b -n prod", "x", "invalid secret name"),
         ("secret set db -n nowhere", "x", "not exist"),
         ("secret rm db -n prod", "", "used by a config"),

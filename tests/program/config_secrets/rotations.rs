@@ -116,7 +116,7 @@ fn approvers_get_the_warnings_of_the_author() {
     let site = Site::start("");
     let approver = site.create_user("approver", &["prod:*:* rw"]);
     let reader = site.create_user("reader", &["prod:*:* r"]);
-    let rotation = site.json("secret set db -n prod --propose", "#Zq81")["proposal"].take();
+    let rotation = site.json("secret set db -n prod --propose --force", "#Zq81")["proposal"].take();
     let removal = site.json("config put app.yaml -n prod --propose", "a: 1")["proposal"].take();
 
     for (id, warning) in [
@@ -132,16 +132,28 @@ fn approvers_get_the_warnings_of_the_author() {
 }
 
 #[test]
-fn value_arrives_exactly_or_its_owner_is_warned() {
+fn value_arrives_exactly_unless_its_owner_forces_it() {
     let site = Site::start("");
     let (app, editor) = (
         site.create_application_user(),
         site.create_user("editor", &["prod:*:* rw"]),
     );
-    let warned = site.admin("secret set db -n prod", "#Zq81");
+    site.assert_rejected(
+        &site.admin,
+        "secret set db -n prod",
+        "#Zq81",
+        "would change the value",
+    );
+    let warned = site.admin("secret set db -n prod --force", "#Zq81");
     assert!(
         warned.contains("would change the value") && !warned.contains("Zq81"),
         "{warned}"
+    );
+    site.assert_rejected(
+        &site.admin,
+        "config put new.yaml -n prod",
+        STORED,
+        "would change the value",
     );
     let escaped = "password: \"${rnacos.secret.db|json}\"\n";
     assert!(

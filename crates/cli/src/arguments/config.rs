@@ -292,8 +292,7 @@ pub(crate) enum ConfigCommand {
     ///
     /// Nothing is published if that would revert a change on the server that the directory has not pulled.
     #[command(mut_arg("force", |force| force.help(
-        "Overwrite changes on the server that the directory has not pulled, and add a reference to a secret even if \
-         current listeners may not read it"
+        "Overwrite changes on the server that the directory has not pulled"
     )))]
     Push {
         /// Source directory.

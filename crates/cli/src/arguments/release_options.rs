@@ -18,7 +18,8 @@ pub(crate) struct ApprovalFlags {
     /// history.
     #[arg(long, value_name = "REASON", value_parser = NonEmptyStringValueParser::new(), conflicts_with_all = ["propose", "at"])]
     pub(crate) emergency: Option<String>,
-    /// Make the change even if current listeners of the config may not read the secrets that it then uses.
+    /// Make the change even if current listeners of the config may not read the secrets that it then uses, or if a
+    /// parser would change the value of a secret.
     #[arg(long)]
     pub(crate) force: bool,
 }

@@ -173,8 +173,8 @@ impl SecretStore<'_> {
         self.0.releases.resolver.check_listeners(check, warnings).await
     }
 
-    /// Checks the size and syntax of a config's content with the secret's new value substituted. Returns a syntax
-    /// warning, if any.
+    /// Checks the size and syntax of a config's content with the secret's new value substituted. A value that a parser
+    /// would change or reject is an error, unless the release is forced. Returns a syntax warning, if any.
     async fn check_value_in_config(
         self,
         caller: &Caller,
@@ -191,6 +191,13 @@ impl SecretStore<'_> {
             pinned.map_or(value.len(), |version| version.value.plaintext_len())
         })?;
         let releases = &self.0.releases;
+        let mut problem = releases
+            .check_secret_value_in_config(caller, &id.name, value, user)
+            .await?;
+        if let Some(problem) = problem.take_if(|_| !caller.release_options.is_forced) {
+            return Err(Error::Invalid(problem));
+        }
+
         let step = Rotation::new(id, 0, None, 0).step(user, &self.0.authorship(caller));
         let config = releases.config_name_for_caller(caller, user.key());
         if let BatchStepOperation::Publish(publish) = step.change
@@ -201,9 +208,7 @@ impl SecretStore<'_> {
         {
             return Ok(Some(warning));
         }
-        releases
-            .check_secret_value_in_config(caller, &id.name, value, user)
-            .await
+        Ok(problem)
     }
 
     /// Warnings for a secret that no config uses: a requested proposal is skipped, or configs contain a reference to

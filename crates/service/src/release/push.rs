@@ -95,7 +95,10 @@ impl Releases {
         if !caller.release_options.is_forced {
             self.reject_conflicts(caller, &mut release, seen).await?;
         }
-        self.execute(caller, release).await
+        // Forcing a push overwrites its conflicts. It does not cut off listeners.
+        let mut caller = caller.clone();
+        caller.release_options.is_forced = false;
+        self.execute(&caller, release).await
     }
 
     async fn reject_conflicts(

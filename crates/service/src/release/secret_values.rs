@@ -1,4 +1,4 @@
-//! Warns if an application's config parser would change or reject the value of a secret. `domain::syntax::reference_position`
+//! Checks whether an application's config parser would change or reject the value of a secret. `domain::syntax::reference_position`
 //! explains why the warnings do not reveal the value.
 
 use std::collections::BTreeSet;
@@ -17,7 +17,8 @@ use engine::error::{Error, Result};
 
 impl Releases {
     /// For each secret reference that a publish adds or moves, checks that a parser would read the secret's released
-    /// and pending values unchanged. Skips secrets that the caller may not write. Returns the warnings.
+    /// and pending values unchanged. Skips secrets that the caller may not write. A wrong released value is
+    /// an error, unless the release is forced. Returns the warnings.
     pub(super) async fn check_new_references(
         &self,
         caller: &Caller,
@@ -63,8 +64,13 @@ impl Releases {
                 let fidelity = place.judge(format, &String::from_utf8_lossy(&value));
                 let warning = value_warning(fidelity, &config_display_name(key), format, &name);
                 // A rollback to content from the history only gets a warning, as for any other syntax error.
-                if (fidelity, syntax_mode, version.number)
-                    == (Fidelity::Invalid, Mode::Refuse, secret.released)
+                let is_rejected = match fidelity {
+                    Fidelity::Exact => false,
+                    Fidelity::Invalid if syntax_mode == Mode::Refuse => true,
+                    Fidelity::Changed | Fidelity::Invalid => !caller.release_options.is_forced,
+                };
+                if is_rejected
+                    && version.number == secret.released
                     && self
                         .syntax
                         .attributes_in_history(publish)
@@ -164,10 +170,12 @@ fn value_warning(fidelity: Fidelity, config_name: &str, format: Format, name: &s
     match fidelity {
         Fidelity::Exact => None,
         Fidelity::Changed => Some(format!(
-            "{config_name}: a {format} parser would change the value of secret {name}; refer to it as {safe_reference}"
+            "{config_name}: a {format} parser would change the value of secret {name}; refer to it as {safe_reference}, as \
+             the whole value of a key, or choose another value"
         )),
         Fidelity::Invalid => Some(format!(
-            "{config_name}: the value of secret {name} is not valid {format} in this place; refer to it as {safe_reference}"
+            "{config_name}: the value of secret {name} is not valid {format} in this place; refer to it as {safe_reference}, as \
+             the whole value of a key, or choose another value"
         )),
     }
 }

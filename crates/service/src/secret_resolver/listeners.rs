@@ -240,7 +240,7 @@ impl SecretResolver {
             Reason::ListenersDenied,
             format!(
                 "listeners of {name} would be denied access (count: {count}, such as {}): give their applications a login with \
-             read permission for the config and its secrets, or force the release",
+             read permission for the config and its secrets, or force the release of this config alone",
                 addresses.join(", ")
             ),
         ))
