@@ -442,6 +442,9 @@ async fn consumer_changes_neither_the_versions_nor_another_namespace() {
     let mut foreign = read.clone();
     foreign["namespaceId"] = "prod".into();
     assert_eq!(report_tools(&entry, &foreign, "1.0.0", "fourth").await, 400);
+    let mut edited = read.clone();
+    edited["description"] = "an edit that a report would drop".into();
+    assert_eq!(report_tools(&entry, &edited, "1.0.0", "fifth").await, 400);
     let stored = entry.request("GET", "/mcp", &[("version", "1.0.0")]).await.data();
     assert_eq!(stored["toolSpec"]["tools"], json!([{"name": "third"}]));
 

@@ -25,10 +25,15 @@ fn is_copy_of_response(server: &JsonObject) -> bool {
 
 /// Whether an update only reports the tools that a consumer has found. `nacos-mcp-router` sends back the response that
 /// it has read, with a `versionDetail` that has nothing but the version from its MCP handshake. Often, that is the
-/// version of a library.
+/// version of a library. It never sends a direct address.
 pub(super) fn is_tool_report(new: &McpRelease) -> bool {
     let detail = new.server.get("versionDetail").and_then(Value::as_object);
+    let endpoint_type = new
+        .endpoint
+        .as_ref()
+        .and_then(|endpoint| string_field(endpoint, "type"));
     is_copy_of_response(&new.server)
+        && !endpoint_type.is_some_and(|kind| kind.eq_ignore_ascii_case("DIRECT"))
         && new.tools.is_some()
         && string_field(&new.server, "version").is_some()
         && detail.is_some_and(|detail| detail.keys().eq(["version"]))
@@ -47,6 +52,14 @@ impl McpServers {
         let version = string_field(&new.server, "version").unwrap_or_default();
         let reported = mcp::specification_version(&new.server).unwrap_or_default();
         let mut server = self.stored_specification(namespace, name, known.id(), version)?;
+        let description =
+            |server: &JsonObject| string_field(server, "description").unwrap_or_default().to_owned();
+        if description(&new.server) != description(&server) {
+            return Err(Error::Invalid(format!(
+                "this request only reports tools, but has another description than MCP server {name}: to edit the \
+                 server, omit the field allVersions"
+            )));
+        }
         let stored_part = |field, group| {
             let key = ConfigKey::new(namespace, group, string_field(&server, field)?);
             let is_own = key.data_id().starts_with(known.id());
