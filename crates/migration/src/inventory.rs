@@ -116,10 +116,11 @@ impl StoredItem {
         StoredItem { is_doubtful, ..self }
     }
 
-    fn describe_absence(&self) -> String {
+    /// A file may come from another registry than an earlier one of the same name.
+    fn describe_absence(&self, is_source_running: bool) -> String {
         let removal = &self.removal;
         match self.if_missing {
-            Difference::Outdated if self.is_doubtful => format!(
+            Difference::Outdated if self.is_doubtful || !is_source_running => format!(
                 "is missing in the source, which may be another registry or an older copy; only if it was deleted on \
                  purpose, run `{removal}`"
             ),
@@ -174,7 +175,7 @@ impl SourceListing {
                 let reason = "was not found in the source, which could not be read completely";
                 (Difference::Unverifiable, reason.to_owned())
             } else {
-                (item.if_missing, item.describe_absence())
+                (item.if_missing, item.describe_absence(is_running))
             };
             findings.push(Finding {
                 item: item.label.clone(),

@@ -129,7 +129,7 @@ fn accounts_of_one_source_do_not_fail_the_import_of_another() {
     write_dump("first.sql", "ann", 0);
     let report = server.run("import sql first.sql").assert_exit(1, "");
     assert!(
-        report.contains("? user ann: was copied from the source"),
+        report.contains("? user ann: is missing in the source, which may be another registry"),
         "{report}"
     );
 }
