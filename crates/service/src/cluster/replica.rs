@@ -188,7 +188,7 @@ impl Cluster {
                 applied = applied.0,
                 peer = best_peer.map(|(peer, _)| peer.0),
                 peer_applied = best_peer.map(|(_, index)| index.0),
-                "this node is lagging: {}. It rejects writes and HTTP config reads, and asks gRPC clients to \
+                "this node is lagging: {}. It rejects writes, forwards config reads, and asks gRPC clients to \
                  reconnect to another node",
                 self.lag_cause()
             ),

@@ -288,9 +288,13 @@ impl StepPlanner<'_> {
 
     fn stop(&self, release: &mut Release) -> Result<GrayStepPlan> {
         let gray = self.running_gray_version()?;
-        // Remove the gray version regardless of its content. For a proposal, `Proposals::prepare_edit` replaces `Any`
-        // with the current MD5.
-        release.remove(self.removal(gray), BatchStepPrecondition::Any);
+        self.check_expected_md5(gray.md5)?;
+        // For a proposal, `Proposals::prepare_edit` replaces `Any` with the current MD5.
+        let expected = match self.step.md5 {
+            Some(_) => BatchStepPrecondition::Content(gray.md5),
+            None => BatchStepPrecondition::Any,
+        };
+        release.remove(self.removal(gray), expected);
         Ok(self.plan_for_promote_or_stop(gray, lossy_text(&gray.content), self.stable_content()))
     }
 
