@@ -34,6 +34,14 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     ("default of import r-nacos ", "missing"),
     ("default of import sql ", "missing"),
     ("default of import zip ", "missing"),
+    // A running sync keeps its choice.
+    ("default of follow nacos ", "missing"),
+    // A write to a misspelled namespace is rejected.
+    ("config put a.yaml one -n prdo", "1 nothing"),
+    (
+        "config put a.yaml one -n prdo --json",
+        "1 json .done:bool .message:string",
+    ),
     // The name of a namespace is accepted.
     ("config put a.yaml one -n Production --dry-run", "0 text"),
     (

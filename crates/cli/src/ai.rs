@@ -23,7 +23,6 @@ use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
 use engine::settings::Settings;
-use engine::terminal::print_error;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -380,11 +379,11 @@ async fn put_prompt(
     let variables = match template_variables(&mut context, name, &template, place).await {
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
+        Err(ClientError::NotAllowed(_)) if !template.contains("{{") => None,
         Err(ClientError::NotAllowed(_)) => {
-            print_error(
-                "warning: cannot preserve the prompt's variables without permission to read the prompt",
-            );
-            None
+            return Err(Failure::Failed(format!(
+                "nothing was changed: keeping the variables of prompt {name} needs permission to read it"
+            )));
         }
         Err(error) => return Err(error.into()),
     };

@@ -425,6 +425,8 @@ where
         flags,
         environment,
         file: (path.to_owned(), in_file.into_inner().unwrap_or_default()),
+        is_file_named: file.is_some(),
+        uses_default_namespace: names.uses_default_namespace,
     };
     let json = innermost_flag_value(&matches, "json").unwrap_or_default();
     let action = match arguments.command {

@@ -60,11 +60,8 @@ impl Context {
             .unwrap_or_default();
         let login = resolve_credentials(server, &known)?;
         let url = flag_or_profile_value(&server.url, known.get("RNACOS_URL"));
-        if known
-            .get("RNACOS_URL")
-            .is_some_and(|own| Some(own) != url.as_ref())
-        {
-            warn("--url or RNACOS_URL overrides the server URL in the profile");
+        if let Some(profile_url) = known.get("RNACOS_URL") {
+            check_profile_url(profile_url, url.as_deref().filter(|_| has_url_flag))?;
         }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
@@ -100,7 +97,7 @@ impl Context {
             offers_undo: true,
             forces_namespace: server.force_namespace,
             wait_seconds: None,
-            is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
+            is_protected: profile::is_protected(&known).map_err(Failure::Failed)?,
         })
     }
 
@@ -141,6 +138,27 @@ impl Context {
         }
         confirm(shown, ConfirmationSource::Terminal)
     }
+}
+
+/// Only `--url` may replace the URL of a profile.
+fn check_profile_url(profile_url: &str, url_flag: Option<&str>) -> Result<(), Failure> {
+    if let Some(url) = url_flag {
+        if url != profile_url {
+            warn("--url overrides the server URL in the profile");
+        }
+        return Ok(());
+    }
+
+    let variable = flag_or_profile_value(&profile::url_from_env(), None);
+    if variable
+        .is_some_and(|url| !url.is_empty() && url.trim_end_matches('/') != profile_url.trim_end_matches('/'))
+    {
+        return Err(Failure::Failed(
+            "RNACOS_URL and the profile name different servers; unset RNACOS_URL, or select no profile"
+                .to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 fn take_kept_client(reads: ReadConsistency) -> Result<Option<Client>, Failure> {

@@ -211,17 +211,17 @@ fn resolve_target_server(
         Command::User(_) | Command::Role(_) | Command::Permission(_)
             if selection.url.is_none() && selection.profile.is_none() =>
         {
-            selection.select_directory(settings)?
-        }
-        Command::User(_) | Command::Role(_) | Command::Permission(_) => {
-            selection.warn_if_profile_replaces_url();
-            selection.select_server(settings)?;
+            selection.check_url_is_local(settings, "--url")?;
+            selection.select_directory(settings)?;
         }
         Command::Recover(_) => selection.warn_if_url_ignored(&directory),
         Command::Restore(restore) if restore.configs_of.is_none() => {
             selection.warn_if_url_ignored(&directory)
         }
         Command::Cluster(cluster) if cluster.at.is_none() => {
+            if cluster.action != cluster::ClusterAction::Status {
+                selection.check_url_is_local(settings, "--at")?;
+            }
             cluster.at = selection.select_member(settings)?;
             let member = cluster.at.as_ref().unwrap_or(&settings.cluster.node_address);
             selection.warn_if_url_ignored(&format!(

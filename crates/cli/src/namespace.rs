@@ -148,7 +148,7 @@ async fn remove(mut context: Context, id: &str, yes: bool) -> CommandResult {
             parent::inherited_kinds(link),
             link.parent
         );
-        context.confirm_on_terminal(&question, yes)?;
+        context.confirm_changes(&question, yes)?;
     } else {
         context.confirm_write(&format!("delete namespace {id}"))?;
     }

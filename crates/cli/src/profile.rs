@@ -1,10 +1,10 @@
 //! CLI profiles: server addresses and credentials, stored in files of KEY=VALUE lines.
 
+use crate::output::warn;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use crate::output::warn;
 use domain::model::nearest_name;
 use engine::platform::{self, HOME_VARIABLE};
 use engine::settings::{parse_boolean, parse_env_file};
@@ -94,23 +94,21 @@ const PROFILE_VARIABLES: [&str; 9] = [
     "RNACOS_PROTECTED",
 ];
 
-/// Reads a profile, and warns about unknown variables in it. `has_url` is true if `--url` selects the server.
+/// Reads a profile. `has_url` is true if `--url` selects the server.
 ///
 /// # Errors
-/// Same as [`read`]. Also fails if the profile has no URL or an invalid value.
+/// Same as [`read`]. Also fails if the profile has no URL, an unknown variable or an invalid value.
 pub(crate) fn read_and_validate_profile(
     name: &str,
     has_url: bool,
 ) -> Result<BTreeMap<String, String>, String> {
     let mut values = read(name)?;
-    for unknown in values
-        .keys()
-        .filter(|variable| !PROFILE_VARIABLES.contains(&variable.as_str()))
-    {
+    let is_unknown = |variable: &&String| !PROFILE_VARIABLES.contains(&variable.as_str());
+    if let Some(unknown) = values.keys().find(is_unknown) {
         let meant =
             nearest_name(unknown, PROFILE_VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
-        warn(format_args!(
-            "profile {name}: unknown variable {unknown} is ignored{}",
+        return Err(format!(
+            "profile {name}: unknown variable {unknown}{}",
             meant.unwrap_or_default()
         ));
     }
@@ -130,4 +128,18 @@ pub(crate) fn read_and_validate_profile(
         *value = is_protected.to_string();
     }
     Ok(values)
+}
+
+/// Whether a validated profile or the environment marks the server as protected.
+pub(crate) fn is_protected(profile: &BTreeMap<String, String>) -> Result<bool, String> {
+    let is_set_in_profile = profile
+        .get("RNACOS_PROTECTED")
+        .is_some_and(|value| value == "true");
+    let variable = std::env::var("RNACOS_PROTECTED").unwrap_or_default();
+    match variable.trim() {
+        "" => Ok(is_set_in_profile),
+        value => parse_boolean(value)
+            .map(|is_set| is_set || is_set_in_profile)
+            .map_err(|reason| format!("invalid RNACOS_PROTECTED={value}: {reason}")),
+    }
 }

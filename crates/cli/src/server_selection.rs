@@ -26,15 +26,21 @@ pub(crate) struct ServerSelection {
     pub(crate) environment: BTreeMap<String, String>,
     /// The settings file, and its values.
     pub(crate) file: (PathBuf, BTreeMap<String, String>),
+    /// Whether a flag names the settings file.
+    pub(crate) is_file_named: bool,
+    /// Whether the command needs a namespace, and none is given.
+    pub(crate) uses_default_namespace: bool,
 }
 
 impl ServerSelection {
     /// Selects the server for a command that uses the HTTP API. Stores the address of the local node in the settings.
     ///
     /// # Errors
-    /// A flag selects a node that is not running, or a different node than the URL.
+    /// A flag selects a node that is not running, or a different node than the URL; or only the settings file selects the
+    /// server or the namespace.
     pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
-        self.warn_about_unused_variables();
+        self.check_settings_file()?;
+        self.warn_about_misspelled_variables();
         let directory = settings.storage.dir.clone();
         let node = self
             .is_any_setting_set(&DATA_DIR_SETTINGS)
@@ -122,11 +128,38 @@ impl ServerSelection {
         }
     }
 
-    /// Warns if a command that ignores `RNACOS_URL` uses a profile, whose URL that variable overrides in other commands.
-    pub(crate) fn warn_if_profile_replaces_url(&self) {
-        if self.url.is_none() && contains_any_key(&self.environment, &["RNACOS_URL"]) {
-            warn("RNACOS_URL is ignored: this command uses the URL of the profile");
+    /// For a command that changes the local node, and ignores `RNACOS_URL` and profiles. `flag` selects another node.
+    ///
+    /// # Errors
+    /// They name another server, and neither `-e` nor `--data-dir` confirms the local node.
+    pub(crate) fn check_url_is_local(&self, settings: &Settings, flag: &str) -> Result<(), Failure> {
+        let variable = |name: &str| {
+            self.environment
+                .get(name)
+                .filter(|value| !value.is_empty())
+                .cloned()
+        };
+        let from_environment = ServerSelection {
+            url: variable("RNACOS_URL"),
+            profile: variable("RNACOS_PROFILE"),
+            ..ServerSelection::default()
+        };
+        let Some(url) = from_environment.effective_url() else {
+            return Ok(());
+        };
+        let local = match LocalNode::from_data_dir(&settings.storage.dir) {
+            LocalNode::Running(node) => node.http,
+            _ => SocketAddr::new(settings.network.host, settings.network.http_port),
+        };
+        if self.is_file_named || self.is_set_by_flag(&DATA_DIR_SETTINGS) || is_url_of_local_node(&url, local)
+        {
+            return Ok(());
         }
+        Err(Failure::Failed(format!(
+            "nothing was changed: RNACOS_URL or RNACOS_PROFILE selects {}, but this command would use the local node; \
+             name the server with {flag}, or the local node with -e or --data-dir",
+            domain::model::without_credentials(&url)
+        )))
     }
 
     /// Checks that the port settings select the same node as the data directory, for a command that reaches the node
@@ -206,19 +239,27 @@ impl ServerSelection {
         given.or_else(|| profile::read(self.profile.as_ref()?).ok()?.remove("RNACOS_URL"))
     }
 
-    fn warn_about_unused_variables(&self) {
+    /// The settings file selects no server and no namespace, so the command would silently use the defaults.
+    fn check_settings_file(&self) -> Result<(), Failure> {
         let (path, file) = &self.file;
-        for name in ["RNACOS_URL", "RNACOS_PROFILE", "RNACOS_NAMESPACE"] {
-            if file.contains_key(name) && !self.environment.contains_key(name) {
-                warn(format_args!(
-                    "{name} in {} is ignored: set it as an environment variable or in a CLI profile",
+        let has_server = self.url.is_some() || self.profile.is_some();
+        let variables = [
+            ("RNACOS_URL", has_server),
+            ("RNACOS_PROFILE", has_server),
+            ("RNACOS_NAMESPACE", !self.uses_default_namespace),
+        ];
+        for (name, is_replaced) in variables {
+            if contains_any_key(file, &[name]) && !is_replaced {
+                return Err(Failure::Failed(format!(
+                    "{name} has no effect in {}: move it to the environment or to a CLI profile",
                     path.display()
-                ));
+                )));
             }
         }
-        if contains_any_key(&self.environment, &["RNACOS_PROTECTED"]) {
-            warn("environment variable RNACOS_PROTECTED is ignored: set it in a CLI profile instead");
-        }
+        Ok(())
+    }
+
+    fn warn_about_misspelled_variables(&self) {
         let is_unknown =
             |name: &&String| settings::find(name).is_none() && !CLI_VARIABLES.contains(&name.as_str());
         for name in self.environment.keys().filter(is_unknown) {

@@ -16,8 +16,8 @@ const HINT_GROUPS_MAX: usize = 5;
 /// Warns if a namespace does not exist.
 ///
 /// # Errors
-/// The ID is the display name of a namespace, unless something is stored under it and the command only reads. Also if the
-/// server does not respond.
+/// The ID is the display name of a namespace, unless something is stored under it and the command only reads. For a write,
+/// the ID is empty, or it is unused and a misspelling of another. Also if the server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
     check_namespace_id(client, id, false).await
 }
@@ -28,8 +28,14 @@ pub(crate) async fn check_new_namespace(client: &mut Client, id: &str) -> Result
 }
 
 async fn check_namespace_id(client: &mut Client, id: &str, is_created: bool) -> Result<(), Failure> {
+    let is_write = client.read_consistency() == ReadConsistency::Linearizable;
     // In Nacos, an empty ID means the default namespace, but in a script it usually comes from an unset variable.
     if id.trim().is_empty() {
+        if is_write {
+            return Err(Failure::Failed(
+                "the namespace ID is empty; the default namespace is `public`".to_owned(),
+            ));
+        }
         warn("the namespace ID is empty; using the namespace public");
     }
     if matches!(id.trim(), "" | "public") {
@@ -52,11 +58,16 @@ async fn check_namespace_id(client: &mut Client, id: &str, is_created: bool) -> 
     }
     // One application with the name in its settings must not redirect the writes of a pipeline.
     if let Some(named) = unknown.suggestion.as_ref().filter(|_| unknown.is_display_name)
-        && client.read_consistency() == ReadConsistency::Linearizable
+        && is_write
     {
         return Err(Failure::Failed(format!(
             "{id} is the name of namespace {named}, but clients also use it as an ID; use {named}, or add \
              --force-namespace to use {id} as an ID"
+        )));
+    }
+    if is_write && unknown.is_misspelling && !namespace_has_data(client, id).await {
+        return Err(Failure::Failed(format!(
+            "{unknown} If not, create it with `rnacos namespace add {id}`, or add --force-namespace"
         )));
     }
     if !is_created || unknown.suggestion.is_some() {

@@ -43,15 +43,11 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             let given = more
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?.to_owned())));
-            let params = given.chain(request_params(change)).collect();
-            send_webhook_change(
-                check_filter_namespace(open(server)?, change).await?,
-                Method::PUT,
-                *number,
-                params,
-                "changed",
-            )
-            .await
+            let mut context = check_filter_namespace(open(server)?, change).await?;
+            let stored = find_webhook(&mut context, *number).await?;
+            let stored_filter = stored.map(|hook| hook.filter).unwrap_or_default();
+            let params = given.chain(request_params(change, &stored_filter)).collect();
+            send_webhook_change(context, Method::PUT, *number, params, "changed").await
         }
         WebhookCommand::Test { number, server } => send_test_message(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
@@ -63,12 +59,8 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .client
                 .request_extension(Method::POST, &path, &params)
                 .await?;
-            let all = context
-                .client
-                .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
-                .await?;
-            let all: Vec<Webhook> = parse_response(&all)?;
-            if all.iter().any(|hook| hook.number == *number && !hook.is_on) {
+            let hook = find_webhook(&mut context, *number).await?;
+            if hook.is_some_and(|hook| !hook.is_on) {
                 return Err(Failure::Failed(format!(
                     "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
@@ -90,8 +82,17 @@ async fn check_filter_namespace(context: Context, change: &WebhookOptions) -> Re
     context.check_namespaces(id.as_slice()).await
 }
 
-/// Returns the request parameters for the arguments that were given.
-fn request_params(change: &WebhookOptions) -> Vec<(&'static str, String)> {
+async fn find_webhook(context: &mut Context, number: u32) -> Result<Option<Webhook>, Failure> {
+    let all = context
+        .client
+        .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
+        .await?;
+    let all: Vec<Webhook> = parse_response(&all)?;
+    Ok(all.into_iter().find(|hook| hook.number == number))
+}
+
+/// Returns the request parameters for the arguments that were given. The other parts of the filter keep their values.
+fn request_params(change: &WebhookOptions, stored_filter: &Value) -> Vec<(&'static str, String)> {
     let WebhookOptions {
         name,
         form,
@@ -111,11 +112,17 @@ fn request_params(change: &WebhookOptions) -> Vec<(&'static str, String)> {
     .into_iter()
     .filter_map(|(field, value)| Some((field, value.clone()?)))
     .collect();
-    let patterns = [of_namespace, of_group, of_name];
-    if !kinds.is_empty() || patterns.iter().any(|pattern| pattern.is_some()) {
-        let [namespace, group, data_id] = patterns.map(|pattern| pattern.as_deref().unwrap_or_default());
-        let filter = json!({"kinds": kinds, "namespaceId": namespace, "groupName": group, "dataId": data_id});
-        fields.push(("filter", filter.to_string()));
+    let parts = [
+        ("kinds", (!kinds.is_empty()).then(|| json!(kinds))),
+        ("namespaceId", of_namespace.as_deref().map(Value::from)),
+        ("groupName", of_group.as_deref().map(Value::from)),
+        ("dataId", of_name.as_deref().map(Value::from)),
+    ];
+    if parts.iter().any(|(_, given)| given.is_some()) {
+        let filter = parts
+            .into_iter()
+            .filter_map(|(part, given)| Some((part, given.or_else(|| stored_filter.get(part).cloned())?)));
+        fields.push(("filter", Value::from_iter(filter).to_string()));
     }
     fields
 }
@@ -146,7 +153,11 @@ async fn list(mut context: Context) -> CommandResult {
 
 async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> CommandResult {
     context.confirm_write("add a webhook")?;
-    let params = [vec![("url", url.to_owned())], request_params(change)].concat();
+    let params = [
+        vec![("url", url.to_owned())],
+        request_params(change, &Value::Null),
+    ]
+    .concat();
     let created = context
         .client
         .request_extension(Method::POST, WEBHOOKS_API_PATH, &as_str_pairs(&params))

@@ -68,7 +68,8 @@ fn missing_namespace_does_not_empty_directory() {
     run(dir, &["namespace", "add", "bare"]);
     run(dir, &["config", "pull", "tree", "-n", "prod"]);
     for (namespace, reason) in [
-        ("pord", "namespace pord not found"),
+        ("pord", "did you mean prod?"),
+        ("absent", "namespace absent not found"),
         ("bare", "bare has no configs"),
     ] {
         let reported = run_expecting_failure(
@@ -78,8 +79,8 @@ fn missing_namespace_does_not_empty_directory() {
         assert!(reported.contains(reason), "{reported}");
     }
     assert!(
-        run_expecting_failure(dir, &["config", "pull", "new", "-n", "pord"])
-            .contains("namespace pord not found")
+        run_expecting_failure(dir, &["config", "pull", "new", "-n", "absent"])
+            .contains("namespace absent not found")
     );
     assert!(
         run_expecting_failure(dir, &["config", "promote", "pord", "prod", "--yes"])

@@ -3,7 +3,7 @@
 use super::auth_server::{PASSWORD, TestServer};
 
 #[test]
-fn mistyped_namespace_causes_warning() {
+fn mistyped_or_empty_namespace_is_not_written() {
     let server = TestServer::start();
     server.run("role add dev nacos").assert_exit(0, "");
     server
@@ -11,7 +11,18 @@ fn mistyped_namespace_causes_warning() {
         .assert_exit(0, "not its ID; use prod");
     server
         .run("config put a one -n prdo")
+        .assert_exit(1, "did you mean prod?");
+    server
+        .run("config ls -n prdo")
         .assert_exit(0, "did you mean prod?");
+    server.run_ok("config put a one -n prdo --force-namespace");
+    server.run_ok("config put b one -n prdo");
+    server.run_ok("config put a one -n prod2");
+
+    server
+        .run("config put a one --namespace=")
+        .assert_exit(1, "the namespace ID is empty");
+    server.run("mcp rm shop --release=").assert_exit(2, "--release");
 }
 
 #[test]
@@ -59,6 +70,7 @@ fn invalid_profile_does_not_write_to_another_server() {
     put("RNACOS_ULR=http://prod:8848").assert_exit(1, "did you mean RNACOS_URL?");
     put(&format!("{url}RNACOS_PROTECTED=True")).assert_exit(1, "confirmation requires a terminal");
     put(&format!("{url}RNACOS_PROTECTED=ture")).assert_exit(1, "invalid RNACOS_PROTECTED");
+    put(&format!("{url}RNACOS_PROTECT=true")).assert_exit(1, "did you mean RNACOS_PROTECTED?");
     put(&format!("{url}RNACOS_NAMESPACE=prod")).assert_exit(0, "");
     server
         .run("config get a")
@@ -98,6 +110,23 @@ fn server_selectors_are_never_silently_ignored() {
     server
         .run(&format!("RNACOS_URL={url} user list"))
         .assert_exit(0, "RNACOS_URL is ignored");
+    for command in ["user lock nacos", "cluster remove 1"] {
+        server
+            .run_without_settings(&format!("RNACOS_DATA_DIR=db RNACOS_URL={url} {command}"))
+            .assert_exit(1, "would use the local node");
+    }
+
+    server.write(".config/rnacos/p.env", &format!("RNACOS_URL={}\n", server.url()));
+    server
+        .run_without_settings(&format!("RNACOS_URL={url} config put b one --profile p"))
+        .assert_exit(1, "name different servers");
+    server.write("stage.env", &format!("RNACOS_DATA_DIR=db\nRNACOS_URL={url}\n"));
+    server
+        .run_without_settings("-e stage.env config put b one")
+        .assert_exit(1, "RNACOS_URL has no effect in stage.env");
+    server
+        .run("RNACOS_PROTECTED=true config put b one")
+        .assert_exit(1, "confirmation requires a terminal");
     server
         .run_without_settings(&format!("RNACOS_URL={url} cluster status --data-dir db"))
         .assert_exit(0, "RNACOS_URL is ignored");
@@ -110,4 +139,15 @@ fn login_errors_name_required_settings() {
     list("").assert_exit(1, "rnacos: login required; set RNACOS_USER");
     list(" --user nacos --password wrong").assert_exit(1, "password");
     list(" --token wrong").assert_exit(1, "rnacos: the access token is invalid");
+}
+
+#[test]
+fn change_of_a_webhook_keeps_the_rest_of_its_filter() {
+    let server = TestServer::start_with("RNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n");
+    server.run_ok("webhook add http://127.0.0.1:1/hook --name test --of-namespace prod");
+    server.run_ok("webhook set 1 --kinds config");
+
+    let hook = &server.run_json("webhook ls")[0];
+    assert_eq!(hook["namespaceId"], "prod");
+    assert_eq!(hook["kinds"][0], "config");
 }

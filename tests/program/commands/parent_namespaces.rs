@@ -105,9 +105,9 @@ fn change_of_link_lists_what_applications_gain_and_lose() {
     );
 
     server
-        .run("namespace parent prod common")
+        .run("namespace parent prod common --yes")
         .assert_exit(0, "- service DEFAULT_GROUP/orders from common");
-    let ended = server.run_json("namespace parent prod --none");
+    let ended = server.run_json("namespace parent prod --none --yes");
     assert_eq!(ended["change"]["configs"]["lost"], 1);
     assert_eq!(served(&server, "prod", "redis.yaml"), None);
 }
@@ -161,7 +161,7 @@ fn invalid_link_changes_nothing() {
     run_as(
         &server,
         "nacos",
-        "namespace parent prod --none --emergency outage",
+        "namespace parent prod --none --emergency outage --yes",
     )
     .assert_exit(0, "");
     assert_eq!(served(&server, "prod", "redis.yaml"), None);
@@ -294,7 +294,7 @@ fn deletion_of_child_says_that_link_ends() {
     let question = run_until_confirmation(&server, "namespace rm prod");
     assert_contains(&question, &["its applications lose the configs of common"]);
     assert_eq!(served(&server, "prod", "redis.yaml").as_deref(), Some("value: 1"));
-    server.run("namespace rm prod").assert_exit(0, "ends its link");
+    server.run_ok("namespace rm prod --yes");
     assert_eq!(served(&server, "prod", "redis.yaml"), None);
 }
 
@@ -418,4 +418,23 @@ fn reader_of_child_gets_no_content_that_uses_secrets() {
     assert_contains(&removed, &["which uses secrets"]);
     assert!(!(compared + &removed).contains("redis.internal"));
     run_as(&server, "ann", "EDITOR=true config edit redis.yaml -n prod").assert_exit(1, "uses secrets");
+}
+
+#[test]
+fn script_needs_yes_to_take_configs_from_applications() {
+    let server = server_with_child();
+    for command in ["namespace parent prod --none", "namespace rm prod"] {
+        server
+            .run(command)
+            .assert_exit(1, "confirmation requires a terminal");
+    }
+    assert!(served(&server, "prod", "redis.yaml").is_some());
+}
+
+#[test]
+fn first_override_has_the_inherited_type() {
+    let server = server_with_child();
+    server.run_ok("config put shop one -n common --type yaml");
+    server.run_ok("config put shop two -n prod");
+    assert_eq!(server.run_json("config get shop -n prod")["kind"], "yaml");
 }

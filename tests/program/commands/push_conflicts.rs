@@ -433,10 +433,12 @@ fn pulled_directory_remembers_its_namespace() {
     for line in [
         "RNACOS_NAMESPACE=public config push tree --yes",
         "RNACOS_NAMESPACE=public config pull tree",
-        "config push tree --yes --namespace=",
     ] {
         server.run(line).assert_exit(1, "name one of them with -n");
     }
+    server
+        .run("config push tree --yes --namespace=")
+        .assert_exit(1, "the namespace ID is empty");
     server.run_ok("RNACOS_NAMESPACE=prod config diff tree");
     server.run("config get a").assert_exit(1, "not found");
 

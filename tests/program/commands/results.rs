@@ -108,7 +108,7 @@ fn probable_typos_succeed_with_warning() {
     server.run_ok("config put secret.yaml one");
     server.run_ok("config pull out");
     for (line, warning) in [
-        ("config put a one --namespace=", "the namespace ID is empty"),
+        ("config ls --namespace=", "the namespace ID is empty"),
         ("config put a one --type ymal", "unknown type ymal"),
         (
             "config pull out --prune --exclude secert.yaml --yes",

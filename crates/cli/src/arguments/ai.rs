@@ -112,7 +112,7 @@ pub(crate) enum McpOrAgentCommand {
         /// Name of the MCP server or agent.
         name: String,
         /// Delete only this version.
-        #[arg(long, value_name = "VERSION")]
+        #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
         release: Option<String>,
         #[command(flatten)]
         existence: super::MustExistFlag,

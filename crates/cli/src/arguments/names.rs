@@ -28,6 +28,8 @@ pub(crate) struct GivenNames {
     pub(crate) server: Option<ConnectionArgs>,
     /// The ID or name of each namespace that the command uses.
     pub(crate) namespaces: Vec<String>,
+    /// Whether the command would take its namespace from `RNACOS_NAMESPACE`, and nothing else names one.
+    pub(super) uses_default_namespace: bool,
     full_name: Option<FullName>,
     words: Vec<OsString>,
     /// The namespace of the profile.
@@ -82,6 +84,15 @@ impl GivenNames {
             .filter(is_used)
             .filter_map(|id| matches.get_many::<String>(id));
         let mut namespaces = Vec::from_iter(values.flatten().cloned());
+        let is_unset = |argument: &Arg| {
+            let source = matches.value_source(argument.get_id().as_str());
+            source.is_none_or(|source| source == ValueSource::DefaultValue)
+        };
+        let reads_variable =
+            |argument: &&Arg| argument.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR);
+        let has_no_namespace = grammar.get_arguments().filter(reads_variable).any(is_unset);
+        let uses_default_namespace =
+            has_no_namespace && in_full_name.is_none() && default_namespace.is_none();
         namespaces.extend(in_full_name);
 
         let has_server = grammar.get_arguments().any(|it| it.get_id() == "url");
@@ -90,6 +101,7 @@ impl GivenNames {
                 .then(|| ConnectionArgs::from_arg_matches(matches).ok())
                 .flatten(),
             namespaces,
+            uses_default_namespace,
             full_name,
             words,
             default_namespace,

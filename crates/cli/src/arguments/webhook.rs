@@ -23,7 +23,7 @@ pub(crate) enum WebhookCommand {
     },
     /// Update a webhook.
     ///
-    /// Options that are not specified keep their values, but the filter is replaced as a whole.
+    /// Options that are not specified keep their values. The pattern '*' removes a restriction.
     Set {
         /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,

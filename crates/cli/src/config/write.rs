@@ -335,6 +335,12 @@ pub(super) async fn try_put(
     if existing.is_none() {
         crate::typo_hints::warn_if_config_group_mistyped(&mut context.client, config_key(name)).await;
     }
+    if attributes.kind.is_empty()
+        && let Some(inherited) =
+            inheritance::config_of_ancestor(&mut context.client, config_key(name)).await?
+    {
+        attributes.kind = inherited.kind;
+    }
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }

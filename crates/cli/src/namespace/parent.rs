@@ -48,7 +48,12 @@ pub(super) async fn change(mut context: Context, command: &ParentCommand) -> Com
         ));
     }
 
-    context.confirm_on_terminal(&effects, command.yes)?;
+    let loses_anything = planned.configs.lost > 0 || planned.services.lost > 0;
+    if loses_anything && !command.yes {
+        context.confirm_changes(&effects, false)?;
+    } else {
+        context.confirm_on_terminal(&effects, command.yes)?;
+    }
     let response = request_change(&mut context, command, false).await?;
     let changed: LinkChange = parse_response(&response)?;
     changed.warnings.iter().for_each(warn);
@@ -82,8 +87,11 @@ async fn request_change(
         .client
         .request_extension(method, PARENT_PATH, &params)
         .await;
-    let advice =
-        "a parent cannot be changed by a proposal; a user with ROLE_EMERGENCY can add --emergency REASON";
+    let advice = if command.emergency.is_some() {
+        "--emergency needs ROLE_EMERGENCY, also for an administrator; assign it with `rnacos role add ROLE_EMERGENCY USER`"
+    } else {
+        "a parent cannot be changed by a proposal; an administrator who also has ROLE_EMERGENCY can add --emergency REASON"
+    };
     response.map_err(|error| replace_propose_hint(error.into(), advice))
 }
 

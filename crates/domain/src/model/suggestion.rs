@@ -24,6 +24,8 @@ pub struct UnknownNamespace {
     pub suggestion: Option<String>,
     /// Whether the input is the display name of the suggested namespace.
     pub is_display_name: bool,
+    /// Whether one edit turns the input into an ID or a name. Another number, as in `pr-102`, is no misspelling.
+    pub is_misspelling: bool,
 }
 
 impl UnknownNamespace {
@@ -36,6 +38,11 @@ impl UnknownNamespace {
         }
         let names = namespaces.iter().flat_map(|(id, name)| [*id, *name]);
         let exact = namespaces.iter().find(|(_, name)| *name == given);
+        let without_digits = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
+        let others = names
+            .clone()
+            .filter(|name| without_digits(name) != without_digits(given));
+        let is_misspelling = nearest_name(given, others, 1).is_some();
         let near = nearest_name(given, names, given.chars().count().div_ceil(2));
         let meant = exact.or_else(|| {
             namespaces
@@ -46,6 +53,7 @@ impl UnknownNamespace {
             given: given.to_owned(),
             suggestion: meant.map(|(id, _)| (*id).to_owned()),
             is_display_name: exact.is_some(),
+            is_misspelling,
         })
     }
 }
