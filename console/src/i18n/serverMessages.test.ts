@@ -17,6 +17,7 @@ const SHOWN = [
     'ai/prompts_and_skills.rs',
     'ai/skill.rs',
     'api/links.rs',
+    'api/promotion.rs',
     'application_data.rs',
     'archive',
     'config',

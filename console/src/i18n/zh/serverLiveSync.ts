@@ -8,6 +8,10 @@ export const syncMessages: Record<string, string> = {
     '它在一侧是持久实例，在另一侧是临时实例',
   'the namespace was deleted in the remote registry, but kept locally': '对方已删除它，此处仍保留',
   'the namespace was deleted locally, but kept in the remote registry': '此处已删除它，对方仍保留',
+  'it is unhealthy in the remote registry, but passes the health check of this cluster, so it would get traffic; change the health check of its service':
+    '它在对方不健康，但能通过本集群的健康检查，因此会收到流量；请修改其服务的健康检查',
+  'it is healthy in the remote registry, but fails the health check of this cluster, so it would get no traffic; let the nodes reach it, or change the health check of its service':
+    '它在对方健康，但未通过本集群的健康检查，因此不会收到流量；请让节点能够访问它，或修改其服务的健康检查',
   'gray version {} of {}: {}': '{2} 的灰度版本 {1}：{3}',
   'the content or the rule differs in the remote registry; import again with --policy overwrite before you switch its clients':
     '对方的内容或规则不同；切换其客户端之前，请用 --policy overwrite 重新导入',

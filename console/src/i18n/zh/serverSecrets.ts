@@ -34,8 +34,8 @@ export const secretMessages: Record<string, string> = {
   'MCP servers and agents cannot refer to secrets': 'MCP 服务和智能体不能引用凭据',
   'the content could exceed {} MiB with the values of its secrets': '插入凭据的值后，内容可能超过 {1} MiB',
   '{}: the content contains the value of secret {}; use {} instead': '{1}：内容包含凭据 {2} 的值，请改用 {3}',
-  'listeners of {} would be denied access (count: {}, such as {}): give their applications a login with read permission for the config and its secrets, or force the release':
-    '{1} 的 {2} 个监听者（如 {3}）将被拒绝访问：请为这些应用配置拥有该配置及其凭据读权限的账号，或强制发布',
+  'listeners of {} would be denied access (count: {}, such as {}): give their applications a login with read permission for the config and its secrets, or force the release of this config alone':
+    '{1} 的 {2} 个监听者（如 {3}）将被拒绝访问：请为这些应用配置拥有该配置及其凭据读权限的账号，或单独强制发布该配置',
   'node {} did not respond, so its listeners of {} were not checked':
     '节点 {1} 未响应，因此未检查该节点上 {2} 的监听者',
   'the config uses secrets: log in as a user with read permission for the config and for each of its secrets':
@@ -81,10 +81,12 @@ export const secretMessages: Record<string, string> = {
     '发布失败：MD5 不匹配。该配置使用了凭据，请发送包含引用的内容的 MD5',
   'the rotation is outdated, because the secret or the configs that use it have changed: set the secret again':
     '凭据或使用它的配置已更改，此轮换已过期：请重新设置凭据',
-  '{}: a {} parser would change the value of secret {}; refer to it as {}':
-    '{1}：{2} 解析器会改变凭据 {3} 的值；请改用 {4} 引用它',
-  '{}: the value of secret {} is not valid {} in this place; refer to it as {}':
-    '{1}：凭据 {2} 的值在此位置不是有效的 {3}；请改用 {4} 引用它',
+  '{}: a {} parser would change the value of secret {}; refer to it as {}, as the whole value of a key, or choose another value':
+    '{1}：{2} 解析器会改变凭据 {3} 的值；请改用 {4} 引用它，并将其作为某个配置项的完整值，或换一个值',
+  '{}: the value of secret {} is not valid {} in this place; refer to it as {}, as the whole value of a key, or choose another value':
+    '{1}：凭据 {2} 的值在此位置不是有效的 {3}；请改用 {4} 引用它，并将其作为某个配置项的完整值，或换一个值',
+  'the configs are from namespace {}, and may replace the environment-specific keys of {}; copy them into another namespace, and promote them from there':
+    '这些配置来自命名空间 {1}，可能会替换 {2} 的环境专属配置项；请先复制到另一个命名空间，再从那里跨环境发布',
   '{}: references to secrets stay literal text: {}': '{1}：凭据引用仍是普通文本：{2}',
   'namespace {} has no secrets': '命名空间 {1} 没有凭据',
   'a config that you may not read': '一个你无权读取的配置',
