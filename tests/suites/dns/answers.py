@@ -45,7 +45,7 @@ def names(world: World) -> None:
             equal(answer.flags, {"qr", "rd"} if code in ("REFUSED", "SERVFAIL") else {"qr", "rd", "aa"})
             equal(answer.section("QUESTION")[0][0], f";{name}.")
     soa = ["nacos.", "1", "IN", "SOA", "nacos. hostmaster.nacos. 1 3600 600 86400 1"]
-    equal(node.dig("bank.nacos").section("AUTHORITY"), [soa])
+    equal(node.dig("prod.nacos").section("AUTHORITY"), [soa])
     equal(node.dig("nacos", "SOA").section("ANSWER"), [soa])
     equal(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
     assert "Transfer failed" in node.dig("nacos", "AXFR").text
