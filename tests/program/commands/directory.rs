@@ -83,8 +83,8 @@ fn missing_namespace_does_not_empty_directory() {
             .contains("namespace absent not found")
     );
     assert!(
-        run_expecting_failure(dir, &["config", "promote", "pord", "prod", "--yes"])
-            .contains("namespace pord not found")
+        run_expecting_failure(dir, &["config", "promote", "absent", "prod", "--yes"])
+            .contains("namespace absent not found")
     );
     assert!(!dir.join("new").exists());
     assert_eq!(read_file(dir, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
