@@ -17,6 +17,8 @@ GRACE = 45
 MOVING = 5
 # For this time after its start, a single node does not take a service without instances for empty.
 CLIENT_WAIT = 15
+# A connection that closes at a lower age may have been replaced by a second reconnect.
+SECOND_RECONNECT_WINDOW_S = 20
 
 
 def short_lived_instance(run, number, **more):
@@ -77,6 +79,8 @@ def owners(run):
     seen = {"subscriber": watch.gaps([one, other], began), "query": poller.gaps([one, other], began)}
     for who, (missing, _) in seen.items():
         equal(missing, 0, f"seconds for which the instance was missing after one of its owners died, by {who}")
+    # Other clients have connected from the same address, so an earlier exit would look like a second reconnect.
+    time.sleep(max(0, began + SECOND_RECONNECT_WINDOW_S - time.monotonic()))
     processes[1].kill()
     wait_on_all_nodes(run, shop, [other], within=end(run))
     watch.until([other])
