@@ -51,7 +51,9 @@ async function setSecret(name, value, namespaceId = 'public', query = '') {
     headers,
     body: JSON.stringify({ namespaceId, name, value }),
   });
-  assert.equal(response.status, 200, await response.text());
+  const body = await response.text();
+  assert.equal(response.status, 200, body);
+  return JSON.parse(body).data;
 }
 
 /** Imports a config from another registry, which is the only way to store a reference to a missing secret. */
@@ -207,8 +209,7 @@ test('under an approval rule, a new value reaches applications only after approv
   await at.server.addUser('reviewer');
   await at.server.guard('prod');
   const { page, wrong } = await visit(at, 'secrets?namespaceId=prod');
-  // Without quotes, YAML reads this value as a comment.
-  await enterValue(page, 'pay', '#hush-new');
+  await enterValue(page, 'pay', 'hush-new');
   await page.getByText('This change requires approval').waitFor();
   await confirm(page, 'Propose');
   await page.locator('.changed-attributes').getByText('pay=1 → pay=2').waitFor();
@@ -217,15 +218,30 @@ test('under an approval rule, a new value reaches applications only after approv
   await page.getByText('Releases version 2 of the secret pay to all configs in prod that use it.').waitFor();
   assert.equal(await page.getByRole('button', { name: /^Edit/ }).count(), 0);
   const reviewer = await visit(at, new URL(page.url()).hash.slice(2), { user: 'reviewer' });
-  const warning = '"${rnacos.secret.pay|json}"';
-  await reviewer.page.getByRole('status').filter({ hasText: warning }).waitFor();
-  await reviewer.page.getByRole('button', { name: 'Approve', exact: true }).click();
-  await reviewer.page.getByRole('dialog').getByText(warning).waitFor();
-  await confirm(reviewer.page, 'Cancel');
   await approveAndPublish(reviewer.page);
-  assert.equal(await resolved('pay.yaml', 'prod'), 'password: #hush-new');
+  assert.equal(await resolved('pay.yaml', 'prod'), 'password: hush-new');
   await shoot(reviewer.page, 'secret-proposal-published');
   assert.deepEqual([...wrong, ...reviewer.wrong], []);
+});
+
+test('a value that the parser would change is rejected, and approvers are warned if it is forced', async () => {
+  await addNamespace('stage');
+  await addUsedSecret('mail', 'stage');
+  await at.server.addUser('approver');
+  await at.server.guard('stage');
+  const advice = '"${rnacos.secret.mail|json}"';
+  // Without quotes, YAML reads this value as a comment.
+  const value = '#hush-new';
+  const { page } = await visit(at, 'secrets?namespaceId=stage');
+  await enterValue(page, 'mail', value);
+  await page.getByRole('dialog').getByText(advice).waitFor();
+
+  const { proposal } = await setSecret('mail', value, 'stage', '?propose=true&force=true');
+  const approver = await visit(at, `proposals/${proposal}`, { user: 'approver' });
+  await approver.page.getByRole('status').filter({ hasText: advice }).waitFor();
+  await approver.page.getByRole('button', { name: 'Approve', exact: true }).click();
+  await approver.page.getByRole('dialog').getByText(advice).waitFor();
+  assert.deepEqual(approver.wrong, []);
 });
 
 test('a secret can be deleted only when no config uses it', async () => {
