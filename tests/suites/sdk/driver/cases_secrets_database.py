@@ -3,7 +3,7 @@
 import time
 
 from client import Client
-from harness import Run
+from harness import Key, Run
 from postgres import Postgres, start_postgres
 from secret_site import REFERENCE, start_site
 from testkit import check, equal
@@ -35,6 +35,8 @@ def terminate_sessions(database: Postgres) -> None:
 def password_rotation(run: Run) -> None:
     """Queries fail once the database has revoked the old password, and succeed again after `secret set`."""
     with start_postgres() as database, start_site(run) as site:
+        # The application imports the config with this name.
+        site.key = Key(f"{site.name}.properties", site.key.group)
         database.sql(f"CREATE ROLE shop LOGIN PASSWORD '{FIRST}'")
         site.set_secret(FIRST)
         site.publish(datasource_config(database.port))

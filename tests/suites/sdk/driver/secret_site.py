@@ -20,13 +20,16 @@ SDK_REQUESTS = (
 
 
 class Site:
-    """The cluster has the config `key`, and the user `shop`, who may read it."""
+    """The cluster has the config `key`, and the user `shop`, who may read it.
+
+    The config is plain text, because the server rejects a secret that the parser of another format would change.
+    """
 
     def __init__(self, run: Run, cluster: Cluster) -> None:
         self.run, self.cluster = run, cluster
         # The name is unique, because some SDKs keep one snapshot of a config for all clusters.
         self.name = run.key().data_id
-        self.key = Key(f"{self.name}.properties", "DEFAULT_GROUP")
+        self.key = Key(f"{self.name}.txt", "DEFAULT_GROUP")
         self.login = cluster.user("shop", "public:*:config/*", "r")
 
     def rnacos(self, *words: str, stdin: str = "") -> str:
