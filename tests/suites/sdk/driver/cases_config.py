@@ -281,6 +281,9 @@ def namespaces(run):
             run.cluster.publish(*key, f"by tenant {tenant}", tenant=tenant)
             for listener in listeners[:2]:
                 listener.wait_notified(f"by tenant {tenant}")
+        if run.cluster.child:
+            # All clients read in the child, and the Go SDK allows a process five reads of a config per second.
+            time.sleep(1)
         reader.remove(key)
         # A client with a listener may read from memory (Rust SDK), one without a listener cannot.
         fresh = run.client(f"fresh{lap}", namespace=spellings[0])

@@ -81,7 +81,8 @@ def switch(run: Run) -> None:
         process = run.another("local")
         provider = registry(run, "local", number, namespace=run.cluster.child, process=process)
         provider.retry(partial(provider.register, shop, local))
-        waits.append(in_child.until([local]))
+        # An instance with short timeouts can expire before its first heartbeat, which registers it again.
+        waits.append(in_child.until([local], run.sdk.quirks.get("first beat", 0) + run.sdk.push_timeout))
         equal(names(listed(run.node(number), shop, "public")), [where(shared)], "the list of the parent")
         if number % 2:
             provider.deregister(shop, local)

@@ -346,6 +346,7 @@ ALL = [
             "empties": NO_EMPTIES,
             "pick": NO_PICK,
             "late beat": LATE,
+            "first beat": 10,
             "snapshot": True,
             "password": SENDS_PASSWORD,
         },
