@@ -37,6 +37,8 @@ pub(super) struct ServedVersion<'a> {
 #[derive(Debug, Default)]
 pub(super) struct SwitchHistory {
     current: Option<Box<str>>,
+    /// Whether `current` replaced the marked version in the last response.
+    is_fallback: bool,
     /// The versions that were served before, as far as they still exist.
     earlier: HashSet<Box<str>>,
     /// The time that responses for `current` contain; `None` if it is served for the first time.
@@ -53,7 +55,9 @@ impl SwitchHistory {
     pub(super) fn observe(&mut self, served: ServedVersion<'_>, exists: impl Fn(&str) -> bool, now_ms: i64) {
         if self.current.as_deref() != Some(served.version) {
             // Clients may have got an older version from another node, or before a restart.
-            let is_return = !served.is_newest || !served.is_marked || self.earlier.contains(served.version);
+            let is_older = !served.is_newest || !served.is_marked;
+            // Likewise, they may have got the marked version before its fallback.
+            let is_return = is_older || self.is_fallback || self.earlier.contains(served.version);
             // If a change of the summary has caused the switch, all nodes use its time.
             let is_stored = served.is_marked && served.summary_modified_ms != self.summary_modified_ms;
             let time_ms = if is_stored {
@@ -66,6 +70,7 @@ impl SwitchHistory {
             self.earlier.extend(self.current.replace(served.version.into()));
             self.earlier.retain(|version| exists(version));
         }
+        self.is_fallback = !served.is_marked;
         self.summary_modified_ms = served.summary_modified_ms;
         let time_ms = served.summary_modified_ms.max(self.returned_ms.unwrap_or(0));
         self.highest_time_ms = self.highest_time_ms.max(time_ms);
@@ -104,5 +109,12 @@ mod tests {
         assert_eq!(serve(&mut history, "1", 99_000), Some(11_100));
         assert_eq!(history.time_of_return(ReadTransport::Http, 20_000), Some(11_100));
         assert_eq!(history.time_of_return(ReadTransport::Http, 99_000), None);
+    }
+
+    #[test]
+    fn the_end_of_a_fallback_is_a_return_after_a_restart() {
+        let mut history = SwitchHistory::default();
+        assert_eq!(serve(&mut history, "1", 9_000), Some(9_000));
+        assert_eq!(serve(&mut history, "2", 20_000), Some(20_000));
     }
 }
