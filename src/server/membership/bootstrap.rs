@@ -11,10 +11,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use raft::{Boot, Change, Incarnation, Member, NodeId};
 
-use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
+use super::formation::{BOOTSTRAP_PEER_WAIT, MEMBER_IS_LOADING, is_permanent_error};
 use super::peers::PeerHandler;
 use super::precedence;
 use crate::http::StartupState;
+use crate::server::start::exposure::{self, JoinObstacle};
 use crate::server::start::lost_data;
 use domain::model::address;
 use engine::clock;
@@ -382,12 +383,12 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
 /// directory was lost and which can no longer run. The leader rejects the removal if no majority would remain.
 ///
 /// # Errors
-/// No member applied the change within the join timeout. The next start retries.
+/// This node may not join, or no member applied the change within the join timeout. The next start retries.
 pub(crate) async fn replace_previous_incarnation(
     member: &Member,
     through: &str,
     cluster: ExpectedPeer,
-    settings: &settings::Cluster,
+    settings: &Settings,
     token: &ClusterToken,
 ) -> anyhow::Result<()> {
     let deadline = clock::now() + super::formation::JOIN_TIMEOUT;
@@ -403,6 +404,12 @@ pub(crate) async fn replace_previous_incarnation(
                 continue;
             }
             Ok(IncarnationRemovalStep::Ask(_)) => "the leader is changing".to_owned(),
+            Ok(IncarnationRemovalStep::Blocked(JoinObstacle::MemberIsLoading)) => {
+                MEMBER_IS_LOADING.to_owned()
+            }
+            Ok(IncarnationRemovalStep::Blocked(JoinObstacle::ChoiceMissing(message))) => {
+                anyhow::bail!(message)
+            }
             Err(reason) => reason,
         };
         let problem = format!(
@@ -424,13 +431,14 @@ pub(crate) async fn replace_previous_incarnation(
 enum IncarnationRemovalStep {
     Done,
     Ask(String),
+    Blocked(JoinObstacle),
 }
 
 async fn remove_previous_incarnation(
     member: &Member,
     address: &str,
     cluster: ExpectedPeer,
-    settings: &settings::Cluster,
+    settings: &Settings,
     token: &ClusterToken,
 ) -> Result<IncarnationRemovalStep, String> {
     let call = async |kind, identity, call: &Call| {
@@ -440,16 +448,17 @@ async fn remove_previous_incarnation(
         let response = client.call(call, RESPONSE_TIMEOUT).await;
         response.map_err(|error| with_causes(&error))
     };
-    let known = match call(
+    let description = match call(
         CallerKind::Joiner,
-        joining_node_identity(settings),
+        joining_node_identity(&settings.cluster),
         &Call::Identify,
     )
     .await?
     {
-        CallReply::Presence(presence) => presence.configuration.members.get(&member.id).cloned(),
+        CallReply::Presence(description) => description,
         other => return Err(format!("unexpected response: {other:?}")),
     };
+    let known = description.configuration.members.get(&member.id);
     let is_former = known.is_some_and(|known| {
         known.incarnation != member.incarnation
             && address::same_host_and_port(&known.address, &member.address)
@@ -457,6 +466,11 @@ async fn remove_previous_incarnation(
     if !is_former {
         return Ok(IncarnationRemovalStep::Done);
     }
+    // A node that may not join must leave the membership unchanged.
+    if let Err(obstacle) = exposure::after_joining(settings, &description) {
+        return Ok(IncarnationRemovalStep::Blocked(obstacle));
+    }
+
     let remove = Call::Change(Change::Remove(member.id));
     match call(CallerKind::Operator, Identity::for_cli_command(), &remove).await? {
         CallReply::Done(_) => {

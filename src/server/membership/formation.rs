@@ -11,7 +11,8 @@ use storage::{ClusterId, DataDir, InitStage, Marker};
 use super::bootstrap;
 use super::peers::BootstrapConflict;
 use crate::http::StartupState;
-use crate::server::start::{exposure, lost_data};
+use crate::server::start::exposure::{self, JoinObstacle};
+use crate::server::start::lost_data;
 use engine::clock;
 use engine::cluster::{
     Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
@@ -283,7 +284,7 @@ pub(crate) async fn join(
         .map(|(_, cluster)| *cluster)
         .unwrap_or_default();
     if member_address.is_some() {
-        bootstrap::replace_previous_incarnation(&member, join_address, cluster, settings, token).await?;
+        bootstrap::replace_previous_incarnation(&member, join_address, cluster, all_settings, token).await?;
     }
     let joining = request_join(
         join_address,
@@ -434,10 +435,10 @@ async fn attempt_join(
     };
     let exposure = match exposure::after_joining(settings, &description) {
         Ok(exposure) => exposure,
-        Err(_) if description.is_switched_on.is_none() && !description.has_been_ready => {
+        Err(JoinObstacle::MemberIsLoading) => {
             return JoinAttemptResult::RetryLater(MEMBER_IS_LOADING.to_owned());
         }
-        Err(message) => return JoinAttemptResult::ChoiceMissing(message),
+        Err(JoinObstacle::ChoiceMissing(message)) => return JoinAttemptResult::ChoiceMissing(message),
     };
 
     match client

@@ -48,16 +48,27 @@ fn check_cluster_token(settings: &Settings, has_peers: bool, is_switched_on: boo
     Ok(())
 }
 
+/// Why a node may not join through a member.
+pub(crate) enum JoinObstacle {
+    /// The member does not know the position of the authentication switch yet.
+    MemberIsLoading,
+    /// Neither the node nor the cluster has a choice. Contains the message for the operator.
+    ChoiceMissing(String),
+}
+
 /// Decides whether a node may join through this member, and whom it then serves.
 ///
 /// # Errors
-/// Neither the node nor the cluster has a choice.
-pub(crate) fn after_joining(settings: &Settings, member: &NodeDescription) -> Result<Exposure, String> {
+/// The node may not join, or not yet.
+pub(crate) fn after_joining(settings: &Settings, member: &NodeDescription) -> Result<Exposure, JoinObstacle> {
     match Exposure::of(settings, member.is_local) {
+        Exposure::BySwitch if member.is_switched_on.is_none() && !member.has_been_ready => {
+            Err(JoinObstacle::MemberIsLoading)
+        }
         Exposure::BySwitch if member.is_switched_on != Some(true) => {
             let problem = "this node cannot join the cluster, because it would serve other machines, and the \
                  member does not report that the authentication switch is on";
-            Err(choice_required_message(problem))
+            Err(JoinObstacle::ChoiceMissing(choice_required_message(problem)))
         }
         exposure => Ok(exposure),
     }

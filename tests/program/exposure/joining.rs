@@ -108,3 +108,29 @@ fn several_members_that_require_logins_need_a_token() {
     let refusal = second.try_start().err().expect("a refusal");
     assert!(refusal.contains("RNACOS_CLUSTER_TOKEN"), "{refusal}");
 }
+
+#[test]
+fn refused_node_with_an_empty_disk_keeps_its_member_entry() {
+    let settings = format!("{TOKEN}\n{FALSE}");
+    let first = Site::new(&settings);
+    let leader = first.start();
+    let second = joiner(&first, 2, &settings);
+    let _follower = second.start();
+    let third = joiner(&first, 3, &settings);
+    let lost = third.start();
+    wait_for_voters(&leader, 3);
+
+    lost.stop();
+    std::fs::remove_dir_all(third.path().join("db")).expect("its disk is lost");
+    let members = [&first, &second, &third].map(|site| format!("127.0.0.1:{}", site.grpc));
+    third.edit_settings(
+        &format!("RNACOS_RAFT_JOIN_ADDR={}", members[0]),
+        &format!("RNACOS_RAFT_MEMBERS={}", members.join(",")),
+    );
+    third.edit_settings(FALSE, IMAGE);
+    assert_eq!(third.outcome(), Refused);
+    wait_for_voters(&leader, 3);
+
+    third.edit_settings(IMAGE, FALSE);
+    assert_eq!(third.outcome(), Open);
+}
