@@ -121,7 +121,7 @@ def adopt_copy(scenario: Scenario, source: ServerEntry, target: ServerEntry) -> 
         if version.number in latest and version.rolled_back is not Rejected.YES:
             target.may_mark(version.number)
     if not target.marks:
-        target.marks = {version.number for version in target.online() if version.rolled_back is not Rejected.YES}
+        target.marks = target.markable()
 
 
 def import_zip(scenario: Scenario) -> bool:

@@ -134,12 +134,16 @@ class ServerEntry:
         self.marks.clear()
         self.may_mark(target)
 
+    def markable(self) -> set[str]:
+        """The versions that the server may choose as the latest if it has none."""
+        return {version.number for version in self.online() if version.rolled_back is not Rejected.YES}
+
     def withdraw(self, number: str) -> None:
         self.versions[number].is_online = False
         if number not in self.marks:
             return
         self.marks.remove(number)
-        self.marks |= {version.number for version in self.online() if version.rolled_back is not Rejected.YES}
+        self.marks |= self.markable()
         if all(version.rolled_back is not Rejected.NO for version in self.online()):
             self.marks |= {version.number for version in self.online()}
 
