@@ -163,6 +163,10 @@ fn replica_copies_ciphertext_and_follows_rotation() {
         "local",
         &site.node.http_address().to_string(),
     );
+
+    site.admin("secret rm unused -n prod", "");
+    replica.admin("secret rm unused -n prod", "");
+    assert!(!replica.admin("secret ls -n prod", "").contains("unused"));
 }
 
 #[test]
