@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use raft::{Boot, Change, Incarnation, Member, NodeId};
 
-use super::formation::{BOOTSTRAP_PEER_WAIT, MEMBER_IS_LOADING, is_permanent_error};
+use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
 use super::peers::PeerHandler;
 use super::precedence;
 use crate::http::StartupState;
@@ -405,7 +405,7 @@ pub(crate) async fn replace_previous_incarnation(
             }
             Ok(IncarnationRemovalStep::Ask(_)) => "the leader is changing".to_owned(),
             Ok(IncarnationRemovalStep::Blocked(JoinObstacle::MemberIsLoading)) => {
-                MEMBER_IS_LOADING.to_owned()
+                "the member has no leader, or is still loading its data".to_owned()
             }
             Ok(IncarnationRemovalStep::Blocked(JoinObstacle::ChoiceMissing(message))) => {
                 anyhow::bail!(message)
