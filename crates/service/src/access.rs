@@ -201,7 +201,8 @@ impl Access {
             || self.readiness.may_have_unapplied_switch()
     }
 
-    pub(crate) fn has_loaded_state(&self) -> bool {
+    /// Whether this node has the cluster's users and rules. Until then, every request needs a login.
+    pub fn has_loaded_state(&self) -> bool {
         self.readiness.has_loaded_state()
     }
 

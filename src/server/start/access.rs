@@ -48,6 +48,10 @@ pub(crate) async fn prepare_access_control(
         run_initial_setup(&handle, &reader, &settings).await;
         // The entries that this node has not applied yet may create an administrator or enable authentication.
         wait_until_current(&handle).await;
+        while !access.has_loaded_state() {
+            tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
+        }
+
         welcome::log_if_switch_overrides_setting(&access);
         if is_first_start || access.setup_code().is_some() {
             welcome::log_until_set_up(&access, &node.url()).await;

@@ -132,5 +132,8 @@ fn refused_node_with_an_empty_disk_keeps_its_member_entry() {
     wait_for_voters(&leader, 3);
 
     third.edit_settings(IMAGE, FALSE);
-    assert_eq!(third.outcome(), Open);
+    let rejoined = third.start();
+    assert_eq!(Outcome::of_running_node(&rejoined), Open);
+    let log = rejoined.wait_for_log(0, "logins: ").concat();
+    assert!(log.contains("not required for applications"), "{log}");
 }
