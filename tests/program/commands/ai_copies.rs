@@ -495,6 +495,46 @@ fn promotion_carries_labels_and_keeps_their_rollbacks() {
 }
 
 #[test]
+fn higher_number_promotes_replaced_content_but_not_withdrawn_content() {
+    let site = Site::start();
+    for text in ["good", "bad", "fixed"] {
+        site.put_prompt("test", text);
+        site.promote("");
+    }
+    site.change_prompt("POST", "offline", "prod", &[("version", "0.0.2")]);
+
+    site.put_prompt("test", "bad");
+    assert_contains(&site.promote(""), "its content is offline in namespace prod");
+    assert_eq!(site.prompt("latest"), "fixed");
+
+    site.put_prompt("test", "good");
+    site.promote("");
+    assert_eq!(site.prompt("latest"), "good");
+
+    write_file(site.dir(), "prompt", "bad");
+    site.run("prompt put summary prompt -n prod --release 1.0.0");
+    assert_eq!(site.prompt("latest"), "bad");
+    site.node.stop();
+}
+
+#[test]
+fn return_in_the_source_moves_a_label_away_from_an_offline_version() {
+    let site = Site::start();
+    for (text, version) in [("good", "0.0.1"), ("bad", "0.0.2")] {
+        site.put_prompt("test", text);
+        site.set_stable("test", version);
+        site.promote("");
+    }
+    site.change_prompt("POST", "offline", "prod", &[("version", "0.0.2")]);
+
+    site.put_prompt("test", "good");
+    site.set_stable("test", "0.0.3");
+    site.promote("");
+    assert_eq!(site.prompt("stable"), "good");
+    site.node.stop();
+}
+
+#[test]
 fn promotion_adds_a_labelled_version_below_the_latest() {
     let site = Site::start();
     site.put_prompt("test", "reviewed");

@@ -193,17 +193,18 @@ impl<'a> Planner<'a> {
     }
 
     /// Whether the latest version of the source is new to the target. A number above all those of the target publishes
-    /// earlier content again.
+    /// earlier content again, unless the target has withdrawn it: any build can get such a number.
     async fn needs_publishing(&mut self, latest: &ExportedAiVersion) -> Result<bool> {
         let target = self.target;
-        if target
+        let is_highest = target
             .versions
             .iter()
-            .all(|there| is_higher(&latest.version, &there.version))
-        {
-            return Ok(self.find_content(latest, target.newest()).await?.is_none());
-        }
-        let Some(duplicate) = self.find_content(latest, target.published()).await? else {
+            .all(|there| is_higher(&latest.version, &there.version));
+        let newest_number = target.newest().map(|newest| &newest.version);
+        let obstacles = target.published().filter(|there| {
+            !is_highest || Some(&there.version) == newest_number || target.withdrawal_of(there).is_some()
+        });
+        let Some(duplicate) = self.find_content(latest, obstacles).await? else {
             return Ok(true);
         };
 
