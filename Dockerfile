@@ -1,6 +1,6 @@
 # Builds the images from source, for the architecture of this machine. Needs BuildKit. See docs/operations/docker.md.
 #   docker build -t rnacos .
-#   docker build -t rnacos:0.9.0-nacos --target nacos .
+#   docker build -t rnacos:0.10.0-nacos --target nacos .
 
 # Any Debian image with this version of Rust.
 ARG RUST_IMAGE=docker.io/library/rust:1.95-slim-bookworm

@@ -105,7 +105,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.9.0"
+          image: "rnacos:0.10.0"
           imagePullPolicy: IfNotPresent
           env:
             # Whether applications must log in: "true" (recommended), "false" or "observe".

@@ -292,24 +292,6 @@ pub enum Edit {
 }
 
 impl Edit {
-    /// Whether the edit stores warnings for the approvers.
-    pub fn has_warnings(&self) -> bool {
-        matches!(self, Edit::Open { warnings, .. } | Edit::Revise { warnings, .. } if !warnings.is_empty())
-    }
-
-    /// Whether the edit sets or removes the approver role of a rule.
-    pub fn has_approver_role(&self) -> bool {
-        let (Edit::SetRules(proposed)
-        | Edit::Open {
-            rules: Some(proposed),
-            ..
-        }) = self
-        else {
-            return false;
-        };
-        proposed.rules.iter().any(|rule| rule.approver_role.is_some())
-    }
-
     /// ID of the affected proposal, and the expected revision if the edit has one.
     pub fn target_id_and_revision(&self) -> (Option<u64>, Option<u64>) {
         match *self {

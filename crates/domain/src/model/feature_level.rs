@@ -5,7 +5,7 @@ pub const FEATURE_LEVEL_MIN: u32 = 1;
 
 /// Highest feature level of the previous release. Only the state machine knows lower levels, because old logs contain
 /// them: a node accepts no peer that supports less, and serves nothing until its cluster has reached this level.
-pub const FEATURE_LEVEL_FLOOR: u32 = 8;
+pub const FEATURE_LEVEL_FLOOR: u32 = 9;
 
 /// Highest feature level supported by this version.
-pub const FEATURE_LEVEL_MAX: u32 = 9;
+pub const FEATURE_LEVEL_MAX: u32 = 10;

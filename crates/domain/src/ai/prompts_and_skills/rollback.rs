@@ -1,7 +1,7 @@
 //! Rollbacks of prompts and skills. A rollback publishes an unedited copy of an earlier version. The version that it
 //! replaces stays online for clients that ask for it, but never becomes the latest again.
 
-use super::{AiResourceWrite, Resource, State, StoredVersion};
+use super::{Resource, State, StoredVersion};
 use crate::ai::version;
 
 impl Resource {
@@ -68,18 +68,5 @@ impl Resource {
         self.versions
             .iter()
             .filter(move |stored| stored.rolled_back_by.is_some() && !accepted.contains(&stored.md5.0))
-    }
-}
-
-impl AiResourceWrite {
-    /// Whether the write contains fields that need [`Feature::AiRollbacks`](crate::state::Feature::AiRollbacks).
-    pub fn records_rollback(&self) -> bool {
-        let has_reverted_label = self
-            .resource
-            .iter()
-            .any(|resource| !resource.reverted_labels.is_empty());
-        let mut versions = self.resource.iter().flat_map(|resource| &resource.versions);
-        has_reverted_label
-            || versions.any(|stored| stored.rolled_back_by.is_some() || stored.is_rollback_draft)
     }
 }

@@ -6,10 +6,7 @@ use proto::command as wire;
 use raft::{Boot, Incarnation, NodeId};
 
 use super::{Author, AuthorType, Command, CommandError, sync_base};
-use crate::access::DirectoryEdit;
-use crate::config::batch::BatchStep;
-use crate::config::provenance::ChangeSource;
-use crate::config::{Authorship, RuleKind, VersionSelector};
+use crate::config::{RuleKind, VersionSelector};
 use crate::model::OperationId;
 use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
 
@@ -95,54 +92,7 @@ impl Command {
         match self {
             // These take an older cluster to the floor.
             Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
-            _ => self.level_9_feature().map_or(FEATURE_LEVEL_FLOOR, Feature::level),
-        }
-    }
-
-    fn level_9_feature(&self) -> Option<Feature> {
-        let checks_attributes =
-            |steps: &[BatchStep]| steps.iter().any(|step| step.expected_attributes.is_some());
-        match self {
-            Command::ConfigBatch(steps) if checks_attributes(steps) => Some(Feature::AttributePreconditions),
-            Command::Proposal(edit) if checks_attributes(&edit.steps) => {
-                Some(Feature::AttributePreconditions)
-            }
-            Command::Access(edit) if matches!(**edit, DirectoryEdit::LogOut { .. }) => Some(Feature::Logouts),
-            Command::Access(edit) if matches!(**edit, DirectoryEdit::LoginDisabled(_)) => {
-                Some(Feature::DisabledLogins)
-            }
-            Command::Proposal(proposal) if proposal.edit.has_approver_role() => Some(Feature::ApproverRoles),
-            Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
-            Command::NamespaceLink { .. } => Some(Feature::ParentNamespaces),
-            Command::SyncWrite(write) if matches!(write.1, Command::NamespaceLink { .. }) => {
-                Some(Feature::ParentNamespaces)
-            }
-            Command::Resource(put) if put.records_rollback() => Some(Feature::AiRollbacks),
-            Command::Proposal(proposal)
-                if proposal
-                    .resource
-                    .as_ref()
-                    .is_some_and(|put| put.records_rollback()) =>
-            {
-                Some(Feature::AiRollbacks)
-            }
-            _ => self.records_source().then_some(Feature::PushConflicts),
-        }
-    }
-
-    /// Whether the command stores how a config was changed.
-    fn records_source(&self) -> bool {
-        let has_source = |authorship: &Authorship| authorship.source != ChangeSource::Unrecorded;
-        let any_has_source = |steps: &[BatchStep]| steps.iter().any(|step| has_source(step.authorship()));
-        match self {
-            Command::ConfigAdopt { .. } => true,
-            Command::ConfigPut(publish) => has_source(&publish.authorship),
-            Command::ConfigRemove(removal) => has_source(&removal.authorship),
-            Command::ConfigRemoveBatch { authorship, .. } => has_source(authorship),
-            Command::ConfigBatch(steps) => any_has_source(steps),
-            Command::Proposal(edit) => any_has_source(&edit.steps),
-            Command::SyncWrite(write) => write.1.records_source(),
-            _ => false,
+            _ => FEATURE_LEVEL_FLOOR,
         }
     }
 

@@ -425,7 +425,7 @@ fn commands_round_trip() {
             low_watermark: 69_000,
             level: match command {
                 Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
-                _ if name.starts_with("level-9") => 9,
+                _ if name.starts_with("level-10") => 10,
                 _ => FEATURE_LEVEL_FLOOR,
             },
             author: None,
