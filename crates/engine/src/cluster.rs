@@ -32,7 +32,6 @@ mod calls;
 mod client;
 mod clone_detection;
 mod dial;
-mod dial_hints;
 mod divergence;
 mod flow_control;
 mod handshake;

@@ -89,7 +89,7 @@ pub struct NodeDescription {
     pub last_change_ms: Option<i64>,
     /// Whether the node serves only its own machine.
     pub is_local: bool,
-    /// Whether the authentication switch is on. `None` until the node has caught up, and before 0.9.
+    /// Whether the authentication switch is on. `None` until the node has caught up.
     pub is_switched_on: Option<bool>,
     /// The responding node.
     pub identity: Identity,

@@ -60,7 +60,6 @@ impl PeerClient {
             send,
             connection,
             server,
-            plaintext_reason: _,
         } = dial(address, credentials, target, within).await?;
         Ok(PeerClient {
             send,

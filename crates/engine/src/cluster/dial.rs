@@ -27,9 +27,6 @@ use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
 use super::token::ClusterToken;
 use crate::tls::peer;
 
-/// Every node that supports this feature level accepts TLS from its peers.
-const FIRST_LEVEL_WITH_CERTIFICATE: u32 = 9;
-
 /// Identity and token that this node presents to a peer.
 #[derive(Clone, Debug)]
 pub struct Credentials {
@@ -103,9 +100,7 @@ pub enum DialError {
         address: String,
     },
     /// TLS could not be established.
-    #[error(
-        "{address} does not accept TLS: upgrade that node, or give it a certificate (RNACOS_GRPC_TLS_CERT_FILE)"
-    )]
+    #[error("the TLS handshake with {address} failed")]
     Tls {
         /// The configured address.
         address: String,
@@ -121,9 +116,9 @@ pub enum DialError {
     NoAcceptor {
         /// The configured address.
         address: String,
-        /// The HTTP/2 error.
+        /// The error of TLS or HTTP/2.
         #[source]
-        source: h2::Error,
+        source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The handshake failed.
     #[error("{address}: {source}")]
@@ -151,68 +146,13 @@ pub(super) struct PeerConnection {
     pub(super) connection: Connection<PeerStream, Bytes>,
     /// Identity of the remote node.
     pub(super) server: PeerIdentity,
-    /// The reason why TLS could not be used. Set if the connection is plaintext although this node prefers TLS and the
-    /// peer has a certificate.
-    pub(super) plaintext_reason: Option<String>,
 }
 
-/// Connects to one of the socket addresses of `address`, and authenticates.
-async fn dial_socket(
-    address: &str,
-    socket: SocketAddr,
-    credentials: &Credentials,
-    target: ExpectedPeer,
-) -> Result<PeerConnection, DialError> {
-    let Some(tls) = credentials.token.peer_tls() else {
-        return dial_with_tokens(address, socket, false, credentials, target).await;
-    };
-    let known = credentials.token.dial_hints();
-    let error = match dial_with_tokens(address, socket, true, credentials, target).await {
-        Ok(dialled) => {
-            known.record_tls(address);
-            return Ok(dialled);
-        }
-        Err(error) => error,
-    };
-    let may_fall_back = match &error {
-        DialError::Tls { source, .. } if !is_tls_protocol_error(source) => {
-            known.record_failure(address, false)
-        }
-        // The TLS handshake has succeeded, so this is a failure over TLS.
-        DialError::NoAcceptor { .. } => known.record_failure(address, true),
-        DialError::Tls { .. } | DialError::Handshake { .. } => {
-            known.record_tls(address);
-            true
-        }
-        _ => false,
-    };
-    match error {
-        // The peer used TLS before, so it is probably restarting or overloaded.
-        DialError::Tls { address, source } if !may_fall_back => {
-            return Err(DialError::Connect { address, source });
-        }
-        error if tls.required || !may_fall_back => return Err(error),
-        _ => {}
-    }
-    let mut dialled = dial_with_tokens(address, socket, false, credentials, target).await?;
-    // The peer has a certificate, so the TLS connection was interrupted, by its restart or by an attacker.
-    if dialled.server.identity.feature_level >= FIRST_LEVEL_WITH_CERTIFICATE
-        && let DialError::Tls { address, source } = error
-    {
-        return Err(DialError::Connect { address, source });
-    }
-    if known.get(address).uses_tls {
-        let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
-        dialled.plaintext_reason = Some(format!("{error}{cause}"));
-    }
-    Ok(dialled)
-}
-
-/// Tries each cluster token in turn, on a separate connection, until one is accepted.
-fn dial_with_tokens<'a>(
+/// Connects to one of the socket addresses of `address`, and authenticates. Tries each cluster token in turn, on a
+/// separate connection, until one is accepted.
+fn dial_socket<'a>(
     address: &'a str,
     socket: SocketAddr,
-    uses_tls: bool,
     credentials: &'a Credentials,
     target: ExpectedPeer,
 ) -> BoxFuture<'a, Result<PeerConnection, DialError>> {
@@ -220,7 +160,7 @@ fn dial_with_tokens<'a>(
         let mut rejected = None;
         for place in credentials.token.secret_indices() {
             let token = credentials.token.with_secret_at_index(place);
-            match dial_and_authenticate(address, socket, uses_tls, credentials, token, target).await {
+            match dial_and_authenticate(address, socket, credentials, token, target).await {
                 Err(error) if is_token_rejected(&error) => {
                     // Keep the first rejection: it is for the token that the operator expects to be used.
                     rejected.get_or_insert(error);
@@ -238,19 +178,28 @@ fn is_token_rejected(error: &DialError) -> bool {
     matches!(error, DialError::Handshake { source, .. } if *source == rejected)
 }
 
-/// Returns whether a TLS handshake error shows that the peer has a certificate. A node without one closes the
-/// connection, and other programs respond with something other than TLS.
-fn is_tls_protocol_error(error: &io::Error) -> bool {
-    let error = error
+/// A node that restarts closes the connection, and other programs respond with something other than TLS. Neither is a
+/// failure of TLS.
+fn tls_handshake_error(address: &str, source: io::Error) -> DialError {
+    let tls_error = source
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
-    error.is_some_and(|error| !matches!(error, rustls::Error::InvalidMessage(_)))
+    match tls_error {
+        Some(rustls::Error::InvalidMessage(_)) => handshake_error(address, HandshakeError::NoAcceptor),
+        Some(_) => DialError::Tls {
+            address: address.to_owned(),
+            source,
+        },
+        None => DialError::NoAcceptor {
+            address: address.to_owned(),
+            source: Box::new(source),
+        },
+    }
 }
 
 async fn dial_and_authenticate(
     address: &str,
     socket: SocketAddr,
-    uses_tls: bool,
     credentials: &Credentials,
     token: ClusterToken,
     target: ExpectedPeer,
@@ -277,11 +226,8 @@ async fn dial_and_authenticate(
         address: address.to_owned(),
         source,
     })?;
-    let (stream, channel) = if uses_tls {
-        let failed = |source| DialError::Tls {
-            address: address.to_owned(),
-            source,
-        };
+    let (stream, channel) = if credentials.token.peer_tls().is_some() {
+        let failed = |source| tls_handshake_error(address, source);
         let (stream, channel) = peer::connect(stream).await.map_err(failed)?;
         (PeerStream::Tls(Box::new(stream)), Some(channel))
     } else {
@@ -309,7 +255,7 @@ async fn authenticate(
         .await
         .map_err(|source| DialError::NoAcceptor {
             address: address.to_owned(),
-            source,
+            source: Box::new(source),
         })?;
     let shake = run_client_handshake(send, &token, credentials, target);
     tokio::pin!(shake);
@@ -333,7 +279,6 @@ async fn authenticate(
             identity,
             remote,
         },
-        plaintext_reason: None,
     })
 }
 
@@ -412,7 +357,7 @@ impl ClientHandshakeError {
             ClientHandshakeError::Handshake(source) => handshake_error(address, source),
             ClientHandshakeError::Stream(StreamError::Http(source)) => DialError::NoAcceptor {
                 address: address.to_owned(),
-                source,
+                source: Box::new(source),
             },
             ClientHandshakeError::Stream(_) => handshake_error(address, HandshakeError::NoAcceptor),
         }

@@ -31,7 +31,7 @@ pub struct Identity {
     pub former_cluster_id: Option<ClusterId>,
     /// Random number chosen by each process, see [`super::KnownBoots`]; 0 for versions that do not send it.
     pub process: u64,
-    /// Whether the node has backups although it belongs to no cluster. Always false before 0.9.
+    /// Whether the node has backups although it belongs to no cluster.
     pub has_backups: bool,
 }
 

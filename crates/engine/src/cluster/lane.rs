@@ -18,11 +18,10 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use h2::client::ResponseFuture;
 use h2::{Ping, PingPong, SendStream};
-use parking_lot::Mutex;
 use raft::{Body, Message};
 use rand::RngExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::{debug, error, info, warn};
+use tracing::{debug, error, info};
 
 use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream};
 use super::flow_control::{StreamError, next_chunk, send_all, wait_for_send_capacity};
@@ -80,8 +79,6 @@ pub(super) struct Lane {
     pub(super) queue: Queue,
     /// Whether an authenticated connection to the peer is open.
     pub(super) connected: AtomicBool,
-    /// The reason why TLS is not used. Set while the connection is plaintext although the peer has a certificate.
-    pub(super) plaintext_reason: Mutex<Option<String>>,
     /// Number of connections that this lane has established.
     pub(super) connects: AtomicU64,
     /// Messages written to a connection.
@@ -111,7 +108,6 @@ impl Lane {
             class,
             queue: Queue::new(class.queue_bytes_max()),
             connected: AtomicBool::new(false),
-            plaintext_reason: Mutex::new(None),
             connects: AtomicU64::new(0),
             messages: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
@@ -131,7 +127,6 @@ impl Lane {
             } => {}
         }
         self.connected.store(false, Ordering::Release);
-        *self.plaintext_reason.lock() = None;
         self.queue.drop_all(false);
     }
 
@@ -218,18 +213,10 @@ impl Lane {
         if self.class == MessageClass::Control {
             info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
             peer.service().on_peer_authenticated(&identity);
-            if let Some(reason) = &dialled.plaintext_reason {
-                warn!(
-                    peer = peer.id().0,
-                    "peer connection does not use TLS, although both nodes have a certificate: {reason}"
-                );
-            }
         }
         peer.clear_failure();
-        self.plaintext_reason.lock().clone_from(&dialled.plaintext_reason);
         let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
-        *self.plaintext_reason.lock() = None;
         match end {
             DisconnectReason::Finished => return true,
             DisconnectReason::Reconnect => {

@@ -82,9 +82,8 @@ pub struct PeerConnectionStatus {
     pub last_error: Option<String>,
     /// Number of failed connection attempts.
     pub failed_dials: u64,
-    /// The reason why TLS is not used. Set while connections to or from the peer are plaintext although both nodes have
-    /// a certificate and this node prefers TLS.
-    pub plaintext_reason: Option<String>,
+    /// Whether the peer connects in plaintext, although this node prefers TLS.
+    pub uses_plaintext: bool,
     /// Whether the peer authenticates with a cluster token that is being rotated out.
     pub has_old_token: bool,
     /// State of the lanes to the peer: one connection per message class.
@@ -281,20 +280,8 @@ impl Peer {
         *self.inbound_security.lock() = arrival;
     }
 
-    /// Why connections with this peer do not use TLS, see [`PeerConnectionStatus::plaintext_reason`].
-    fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
-        let called = self
-            .lanes
-            .iter()
-            .find_map(|lane| lane.plaintext_reason.lock().clone());
-        let token = &self.credentials.token;
-        let prefers = token.peer_tls().is_some_and(|tls| !tls.required);
-        let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
-        called.or_else(|| {
-            calls.then(|| {
-                "the peer does not use TLS for its outgoing connections (RNACOS_PEER_TLS)".to_owned()
-            })
-        })
+    fn prefers_tls(&self) -> bool {
+        self.credentials.token.peer_tls().is_some_and(|tls| !tls.required)
     }
 
     /// Subscribes to [`Peer::notify_inbound_connection`].
@@ -379,7 +366,7 @@ impl Peer {
             is_non_member: self.is_non_member,
             last_error: self.last_error.lock().clone(),
             failed_dials: self.failed_dials.load(Ordering::Relaxed),
-            plaintext_reason: self.plaintext_reason(arrival),
+            uses_plaintext: arrival.is_plaintext && self.prefers_tls(),
             has_old_token: arrival.has_old_token,
             lanes: lanes.collect(),
         }

@@ -16,7 +16,6 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
 
-use super::dial_hints::DialHints;
 use super::resolver::PeerResolver;
 use crate::settings;
 use crate::tls::peer::{ChannelBinding, PeerTls};
@@ -40,7 +39,6 @@ pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
     tls: Option<PeerTls>,
-    dial_hints: DialHints,
     pub(super) resolver: PeerResolver,
 }
 
@@ -52,7 +50,6 @@ impl ClusterToken {
         ClusterToken {
             secrets: secrets.iter().map(|secret| secret.as_bytes().into()).collect(),
             tls: None,
-            dial_hints: DialHints::default(),
             resolver: PeerResolver::default(),
         }
     }
@@ -101,11 +98,6 @@ impl ClusterToken {
     /// The TLS settings for connections to other nodes; `None` for connections without TLS.
     pub(super) fn peer_tls(&self) -> Option<PeerTls> {
         self.tls
-    }
-
-    /// Cache of the TLS support of each peer address.
-    pub(super) fn dial_hints(&self) -> &DialHints {
-        &self.dial_hints
     }
 
     /// Indices of the secrets, in the order in which to try them.

@@ -119,8 +119,7 @@ families! {
     PEER_CONNECTS = Counter "rnacos_peer_connects_total" "Connections opened to a peer, by lane (connection type).";
     PEER_FAILED_DIALS = Counter "rnacos_peer_failed_dials_total" "Failed attempts to connect to a peer.";
     PEER_UNKNOWN = Counter "rnacos_peer_unknown_messages_total" "Messages dropped because the address of the receiving node was unknown.";
-    PEER_CLEAR_TEXT = Gauge "rnacos_peer_clear_text" "1 if connections with a peer use plaintext, although this node prefers TLS and both nodes have a \
-         certificate.";
+    PEER_CLEAR_TEXT = Gauge "rnacos_peer_clear_text" "1 if a peer connects in plaintext, although this node prefers TLS.";
     CERTIFICATE_EXPIRES = Gauge "rnacos_certificate_expires_timestamp_seconds" "Unix time at which a certificate used by this node expires, by port, kind (server, client_authority), \
          subject, and position in its file.";
     CERTIFICATE_NOTICE = Gauge "rnacos_certificate_notice_timestamp_seconds" "Unix time at which this node starts to warn about the expiry of a certificate: 14 days before expiry, or \

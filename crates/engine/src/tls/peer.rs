@@ -37,10 +37,10 @@ pub const PEER_SERVER_NAME: &str = "rnacos";
 pub const NO_CERTIFICATE_MESSAGE: &str =
     "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)";
 
-/// TLS settings for outgoing peer connections.
+/// TLS settings of a node that dials its peers with TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerTls {
-    /// Whether TLS is required. Otherwise a node that does not respond with TLS is dialled in plaintext.
+    /// Whether plaintext connections from other machines are rejected.
     pub required: bool,
 }
 

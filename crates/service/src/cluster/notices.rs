@@ -209,13 +209,10 @@ impl Notices {
             });
         };
         let peers = self.transport.peers();
-        for (id, reason) in peers
-            .iter()
-            .filter_map(|peer| Some((peer.id, peer.plaintext_reason.as_ref()?)))
-        {
+        for peer in peers.iter().filter(|peer| peer.uses_plaintext) {
             add(format!(
-                "connections to node {id} are unencrypted, although both nodes have a certificate ({reason}): once all \
-                 nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each"
+                "connections from node {} are unencrypted: remove RNACOS_PEER_TLS=off on it and restart it",
+                peer.id
             ));
         }
         for peer in peers.iter().filter(|peer| peer.has_old_token) {

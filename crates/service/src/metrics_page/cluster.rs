@@ -128,7 +128,7 @@ pub(crate) fn render_peer_metrics(page: &mut MetricsWriter, peers: &[PeerConnect
         page.add_integer(&names::PEER_FAILED_DIALS, &[("peer", id)], peer.failed_dials);
     }
     for (id, peer) in &shown {
-        let in_clear_text = u64::from(peer.plaintext_reason.is_some());
+        let in_clear_text = u64::from(peer.uses_plaintext);
         page.add_integer(&names::PEER_CLEAR_TEXT, &[("peer", id)], in_clear_text);
     }
     page.add_integer(&names::PEER_UNKNOWN, &[], unknown);

@@ -230,22 +230,30 @@ async fn non_peer_port_is_reported() {
     assert!(matches!(error, Some(DialError::Resolve { .. })), "{error:?}");
 }
 
-/// A peer that restarts closes the connection, like one without a certificate. Only the latter stops a joining node.
+/// A peer that restarts closes the connection. An attacker could do the same, to force plaintext.
 #[tokio::test]
-async fn one_closed_connection_does_not_mean_that_peer_lacks_tls() {
+async fn closed_connection_is_temporary_and_causes_no_attempt_in_plaintext() {
+    use tokio::io::AsyncReadExt as _;
+
+    const TLS_HANDSHAKE_RECORD: u8 = 22;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
-    let mut settings = crate::settings::Settings::with(&[]).unwrap().cluster;
-    settings.peer_tls = Some(crate::tls::peer::PeerTls { required: true });
-    let token = ClusterToken::for_cli_command(&settings);
-    token.dial_hints().record_tls(&address);
-    let credentials = operator_credentials(token);
-    let connect = || PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT);
-    let first = connect().await.err();
-    assert!(matches!(first, Some(DialError::Connect { .. })), "{first:?}");
-    let second = connect().await.err();
-    assert!(matches!(second, Some(DialError::Tls { .. })), "{second:?}");
+    let (sender, mut first_bytes) = tokio::sync::mpsc::channel(16);
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            sender.send(stream.read_u8().await.unwrap()).await.unwrap();
+        }
+    });
+    let settings = crate::settings::Settings::with(&[]).unwrap().cluster;
+    let credentials = operator_credentials(ClusterToken::for_cli_command(&settings));
+
+    for _ in 0..3 {
+        let connecting = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT);
+        let error = connecting.await.err();
+        assert!(matches!(error, Some(DialError::NoAcceptor { .. })), "{error:?}");
+        assert_eq!(first_bytes.try_recv(), Ok(TLS_HANDSHAKE_RECORD));
+        assert!(first_bytes.is_empty());
+    }
 }
 
 fn operator_credentials(token: ClusterToken) -> Credentials {
