@@ -44,7 +44,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 
 pub use crate::base::caller::{ApiArea, Identity};
 use crate::base::caller::{Authorization, LoginRequirement};
@@ -55,7 +54,7 @@ use crate::base::replicated_log::ReplicatedLog;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
-    ADMINISTRATOR_ROLE, Action, Directory, Kind, Logouts, MissingPermission, Resource, TokenError, TokenHash,
+    ADMINISTRATOR_ROLE, Action, Directory, Kind, MissingPermission, Resource, TokenError, TokenHash,
     VisibilityFilter, constant_time_eq,
 };
 use domain::state::Reader;
@@ -87,8 +86,6 @@ pub struct Access {
     /// The access settings of this node.
     pub settings: settings::Access,
     tokens: TokenCache,
-    /// The logouts from below feature level 9.
-    unstored_logouts: Mutex<Logouts>,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
@@ -145,7 +142,6 @@ impl Access {
             readiness: Arc::clone(&shared.readiness),
             read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::new(Arc::clone(&shared.clock)),
-            unstored_logouts: Mutex::default(),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),

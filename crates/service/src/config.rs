@@ -52,7 +52,7 @@ use domain::config::{
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
-use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
+use domain::state::{REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -446,11 +446,7 @@ impl Configs {
             ip: caller.ip.clone(),
             message: String::new(),
             history_max: self.settings.history_max,
-            source: if self.state.has_feature(Feature::PushConflicts) {
-                ChangeSource::Other
-            } else {
-                ChangeSource::Unrecorded
-            },
+            source: ChangeSource::Other,
         }
     }
 }

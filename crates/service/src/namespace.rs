@@ -14,7 +14,7 @@ use crate::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Reason, validate};
 use domain::namespace::{Link, NamespaceError, NamespaceFields, Summary};
-use domain::state::{Command, Feature, Outcome, Reader};
+use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -147,7 +147,6 @@ impl Namespaces {
         if self.state.namespace_links().get(id.as_str()) == link.as_ref() {
             return Ok(());
         }
-        self.check_links_enabled()?;
 
         let command = Command::NamespaceLink { id: id.clone(), link };
         match self.log.propose(caller, command).await? {
@@ -168,15 +167,6 @@ impl Namespaces {
             )));
         }
         Ok(())
-    }
-
-    fn check_links_enabled(&self) -> Result<()> {
-        if self.state.has_feature(Feature::ParentNamespaces) {
-            return Ok(());
-        }
-        Err(Error::FeatureLevel(
-            "parent namespaces require feature level 9: finish the upgrade of all nodes first".to_owned(),
-        ))
     }
 
     /// Deletes a namespace but not its content, and ends its link. Nothing happens if it does not exist or is the

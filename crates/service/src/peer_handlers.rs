@@ -106,8 +106,6 @@ impl Services {
                 PeerQuery::Trends { day } => encode_json(&self.cluster.trends.points(day)),
                 PeerQuery::Health { instances } => encode_json(&self.naming.health.handle_query(&instances)),
                 PeerQuery::RegistryClient { id } => encode_json(&self.naming.subscribers.local_client(&id)),
-                PeerQuery::EndLogins { logins } => encode_json(&self.access.record_unstored_logouts(&logins)),
-                PeerQuery::EndedLogins {} => encode_json(&self.access.list_unstored_logouts()),
                 PeerQuery::DismissLost(service) => {
                     encode_json(&self.naming.subscribers.lost.dismiss(&service.key()))
                 }

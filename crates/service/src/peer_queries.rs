@@ -222,14 +222,6 @@ pub(super) enum PeerQuery {
         /// ID of the client.
         id: String,
     },
-    /// Records console logouts, each with its session ID and the expiry of its last token as Unix time in
-    /// seconds. Returns null. Only sent below feature level 9.
-    EndLogins {
-        /// The sessions that were logged out.
-        logins: Vec<(u64, u64)>,
-    },
-    /// The logouts from below feature level 9. Returns a list as in [`PeerQuery::EndLogins`].
-    EndedLogins {},
     /// Dismisses the report that a service has lost all instances. Returns null.
     DismissLost(QueriedService),
     /// Removes the instances that the node keeps because their proxy has failed. Returns their number.

@@ -30,7 +30,7 @@ use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, Rule, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId, reference};
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -290,9 +290,6 @@ self.check_predecessors_approved(existing.clone()).await?;
             for rule in &mut proposed_rules.rules {
                 // The state machine decides whether an approval rule covers prompts and skills.
                 rule.covers_resources = false;
-                if !self.state.has_feature(Feature::ApproverRoles) {
-                    rule.approver_role = None;
-                }
             }
         }
         let Edit::Open { time, .. } = edit else {
@@ -536,12 +533,6 @@ self.check_predecessors_approved(existing.clone()).await?;
 
         for role in rules.iter().filter_map(Rule::role) {
             check_name("role", role)?;
-            if !self.state.has_feature(Feature::ApproverRoles) {
-                return Err(Error::FeatureLevel(
-                    "approver roles require feature level 9: finish the upgrade of all nodes first"
-                        .to_owned(),
-                ));
-            }
         }
 
         let all_rules = self.state.approval_rules();

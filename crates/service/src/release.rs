@@ -46,7 +46,7 @@ use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::{ConfigKey, Reason};
 use domain::proposal::{Edit, ProposedChange, ScheduledTime};
-use domain::state::{Command, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{Command, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
@@ -142,7 +142,7 @@ impl Releases {
                 }
             },
             Some(proposal_options) => {
-                let warnings = self.warnings_to_store(caller, author_warnings);
+                let warnings = Releases::warnings_to_store(caller, author_warnings);
                 let edit = to_proposal_edit(proposal_options, reason, warnings, release);
                 // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
                 Box::pin(self.propose(caller, edit, &mut result)).await?;
@@ -385,11 +385,7 @@ impl Releases {
     }
 
     /// The warnings that a proposal stores for its approvers: those of the planning, and then `warnings`.
-    fn warnings_to_store(&self, caller: &Caller, warnings: Vec<String>) -> Vec<String> {
-        if !self.state.has_feature(Feature::ProposalWarnings) {
-            return Vec::new();
-        }
-
+    fn warnings_to_store(caller: &Caller, warnings: Vec<String>) -> Vec<String> {
         let mut stored = caller.release_options.planning_warnings.clone();
         stored.extend(warnings);
         for warning in &mut stored {

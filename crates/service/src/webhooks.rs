@@ -57,7 +57,7 @@ use crate::base::blocking::read_storage;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
-use domain::state::{Event, Feature, Reader};
+use domain::state::{Event, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
@@ -304,7 +304,6 @@ impl Webhooks {
 
         // An unreadable position must not prevent disabling the webhook. All periods are then kept.
         let next_to_send = self.delivery_cursor(number).map_or(0, |cursor| cursor.next);
-        let records_periods = self.state.has_feature(Feature::DisabledWebhookPeriods);
         let changed = |seen: &DocumentSnapshot| {
             let stored: Webhook =
                 documents::parse_document(seen)?.ok_or_else(|| webhook_not_found(number))?;
@@ -312,7 +311,7 @@ impl Webhooks {
             let mut hook = self.apply_change(stored, &change)?;
             if hook.is_on {
                 hook.disabled_periods.end(end);
-            } else if was_on && records_periods {
+            } else if was_on {
                 hook.disabled_periods.begin(end, next_to_send);
             }
             Ok(Some(hook))

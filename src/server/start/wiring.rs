@@ -366,9 +366,6 @@ pub(crate) async fn start_service_tasks(
     let subscribers = Arc::clone(&services.naming.subscribers);
     let clients = Arc::clone(&services.clients);
     tasks.spawn(async move { subscribers.collect_outage_details(&clients).await });
-    let logins = Arc::clone(&services.access);
-    let others = services.cluster.peers.clone();
-    tasks.spawn(async move { logins.cluster_wide(&others).exchange_logouts_until_stored().await });
     start_autonomous_tasks(services, from, &tasks.once_ready(&services.cluster.readiness));
     start_clock_and_backups(services, from, tasks);
     start_secret_tasks(services, from, tasks);

@@ -11,8 +11,6 @@ export const linkMessages: Record<string, string> = {
     '父命名空间中的变更会绕过子命名空间的审批规则：请为父命名空间设置相同的规则',
   'namespace {} inherits from {}, so changes in {} would bypass an approval rule of {}: {} needs the same rule, or one for all configs, with as many approvals and the same approver role':
     '命名空间 {1} 继承自 {2}，{3} 中的变更会绕过 {4} 的审批规则：{5} 需要相同的规则或覆盖所有配置的规则，且审批人数不少于它、审批角色相同',
-  'parent namespaces require feature level 9: finish the upgrade of all nodes first':
-    '父命名空间需要功能级别 9：请先完成所有节点的升级',
   'namespace {} cannot be deleted, because other namespaces inherit from it: end their links first':
     '其他命名空间继承自 {1}，无法删除它：请先解除它们的继承关系',
   'the namespace public can be a parent, but cannot have one':

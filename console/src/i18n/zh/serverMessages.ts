@@ -49,8 +49,6 @@ export const server: Record<string, string> = {
     '能批准 {1}/{2} 变更的用户不足：{5} 人拥有角色 {4} 和写权限，而审批人或 API 令牌提交的申请需要 {3} 人。请为更多用户分配该角色',
   'your proposal {} already has these changes, so no new proposal was opened':
     '你的变更申请 {1} 已包含这些变更，因此没有创建新的申请',
-  'approver roles require feature level 9: finish the upgrade of all nodes first':
-    '审批角色需要功能级别 9：请先完成所有节点的升级',
   'an approval rule covers {}': '{1} 受审批规则约束',
   'undo requires exactly one of the fields `releases` and `reason`': '撤销需要指定 releases 或 reason 之一',
   'unknown field {} in a config change': '变更中没有字段 {1}',
@@ -401,8 +399,8 @@ export const server: Record<string, string> = {
     '{1} 的当前内容无法使用，仍沿用之前读取的内容：{2}。修正后 10 秒内会重新读取',
   'API token {} {}: create a replacement if it is still needed, then revoke it (docs/guides/api-tokens.md)':
     'API 令牌 {1} {2}：如仍需要，请新建一个，然后撤销它',
-  'connections to node {} are unencrypted, although both nodes have a certificate ({}): once all nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each':
-    '与节点 {1} 的连接使用明文，尽管两个节点都有证书（{2}）：当所有节点都有证书且版本相同时，请在每个节点上设置 RNACOS_PEER_TLS=require',
+  'connections from node {} are unencrypted: remove RNACOS_PEER_TLS=off on it and restart it':
+    '来自节点 {1} 的连接未加密：请在该节点上删除 RNACOS_PEER_TLS=off 并重启它',
   'scheduled backups are failing: {}': '定时备份失败：{1}',
   'webhook {} is disabled, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已禁用，不会发送任何消息',
   'webhook {} has stopped, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已停止，不会发送任何消息',
@@ -681,8 +679,6 @@ export const server: Record<string, string> = {
     'LDAP 服务器中找不到任何已关联的账号，因此 rnacos 不会收回它们的访问权限：请检查 RNACOS_LDAP_USER_BASE_DN、RNACOS_LDAP_USER_FILTER 和服务账号的权限，或删除账号已不存在的用户',
   'administrator {} has a publicly known password, so anyone can log in as this user: change it in the console, or with `rnacos user reset-password {}`':
     '管理员 {1} 使用了众所周知的密码，任何人都能以该用户身份登录：请在控制台中修改密码，或执行 rnacos user reset-password {2}',
-  'RNACOS_ENABLE_OPEN_API_AUTH is set on node {} and overrides the cluster-wide authentication setting: unset the variable and restart that node':
-    '节点 {1} 设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于集群的鉴权开关：请删除该参数并重启该节点',
   'a cluster of several nodes that requires logins also needs a cluster token: stop all nodes, set the same RNACOS_CLUSTER_TOKEN on each, and start them again':
     '要求登录的多节点集群还需要集群令牌：请停止所有节点，为每个节点设置相同的 RNACOS_CLUSTER_TOKEN，然后重新启动',
   'node {} cannot tell which clients would be rejected: create an administrator, and set RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or force the change (force=true)':
@@ -693,6 +689,4 @@ export const server: Record<string, string> = {
     '节点 {1} 因 RNACOS_ENABLE_OPEN_API_AUTH=true 而要求登录：请将其设为 false 并重启该节点',
   'node {} did not respond: if you force the switch off (force=true), that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH':
     '节点 {1} 没有响应：如果强制关闭开关（force=true），而该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH，它将停止运行',
-  'node {} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there':
-    '节点 {1} 未报告其鉴权参数：请确认该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH',
 };

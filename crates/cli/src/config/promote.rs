@@ -8,9 +8,8 @@ use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
 use crate::output::{format_count, warn};
-use crate::{CommandResult, Context, Failure, namespace_keys};
+use crate::{CommandResult, Context, Failure};
 use domain::api::promotion::{PromotionItem, PromotionReason, PromotionRequest};
-use domain::model::NamespaceId;
 use engine::terminal::print_error;
 
 pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
@@ -102,7 +101,7 @@ async fn read_configs(
     Ok(configs)
 }
 
-/// Returns the server's plan; `None` if it has none, like Nacos, and no keys are marked.
+/// Returns the server's plan; `None` if it has none, like Nacos.
 async fn fetch_plan(
     context: &mut Context,
     command: &PromoteCommand,
@@ -118,22 +117,7 @@ async fn fetch_plan(
     };
     let plan = context.client.plan_promotion(request).await?;
     plan.iter().flat_map(|plan| &plan.warnings).for_each(warn);
-    let items = plan.map(|plan| plan.items);
-    if items.is_none() && context.client.is_rnacos().await? {
-        let views = namespace_keys::fetch_settings(context).await?;
-        let ids = [&command.from, &command.to].map(|id| NamespaceId::new(id));
-        let mut selected = views
-            .iter()
-            .filter(|view| ids.contains(&NamespaceId::new(&view.namespace_id)));
-        if selected.any(|view| !view.settings.may_differ.is_empty()) {
-            return Err(Failure::Failed(
-                "nothing was changed: this server cannot keep environment-specific keys; upgrade it, or promote in \
-                 the console"
-                    .to_owned(),
-            ));
-        }
-    }
-    Ok(items)
+    Ok(plan.map(|plan| plan.items))
 }
 
 /// The group and Data ID of each selected config that the server does not plan: those of MCP servers and agents, and on

@@ -56,9 +56,9 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
     };
     // A held deletion is a safeguard, so a script must accept it explicitly.
     let accepts_held = !arguments.all || arguments.yes || std::io::stdin().is_terminal();
-    let (held, items): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| {
-        !accepts_held && item.is_held_deletion() && describe_deletion(item, winner).is_some()
-    });
+    let (held, items): (Vec<_>, Vec<_>) = items
+        .into_iter()
+        .partition(|item| !accepts_held && item.is_held && describe_deletion(item, winner).is_some());
     for item in &held {
         warn(format_args!(
             "{}: {}; pass --yes to delete it",

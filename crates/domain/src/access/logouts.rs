@@ -80,13 +80,6 @@ impl Logouts {
         };
     }
 
-    /// Adds a logout, and deletes those that have expired by `now_s`.
-    pub fn record(&mut self, logout: Logout, now_s: u64) {
-        for change in self.compute_changes(logout, now_s) {
-            self.apply_change(change);
-        }
-    }
-
     /// All logouts, ordered by session ID.
     pub fn iter(&self) -> impl Iterator<Item = Logout> {
         self.until_s
@@ -98,6 +91,15 @@ impl Logouts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Logouts {
+        /// Adds a logout, and deletes those that have expired by `now_s`.
+        fn record(&mut self, logout: Logout, now_s: u64) {
+            for change in self.compute_changes(logout, now_s) {
+                self.apply_change(change);
+            }
+        }
+    }
 
     fn logout(session: u64, until_s: u64) -> Logout {
         Logout { session, until_s }

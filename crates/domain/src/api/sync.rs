@@ -8,12 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::follow::report::SyncReport;
 use crate::follow::{Sides, SyncSide};
 
-/// Version 0.8 has no `isHeld`, and marks a held deletion only by these reasons.
-const HELD_DELETION_REASONS_OF_0_8: [&str; 2] = [
-    "its deletion in this cluster is held",
-    "its deletion in the remote registry is held",
-];
-
 /// Status of the registry sync task, for operators.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "SyncStatus")]
@@ -129,13 +123,7 @@ pub struct PlannedWrite {
     /// Whether the write discards a change in the target registry.
     pub is_conflict: bool,
     /// Whether the sync starts only if the request has `confirmed=true`.
-    #[serde(default = "confirms_every_write")]
     pub needs_confirmation: bool,
-}
-
-/// A node of version 0.8 does not say which writes are harmless.
-fn confirms_every_write() -> bool {
-    true
 }
 
 /// The result of a request to end the sync with a remote registry.
@@ -181,7 +169,7 @@ pub struct UndecidedItem {
     /// Why a user must choose.
     pub reason: String,
     /// Whether the item is a deletion that awaits an operator.
-    pub is_held: Option<bool>,
+    pub is_held: bool,
     /// The MD5 of this cluster's version.
     pub ours_md5: Option<String>,
     /// The MD5 of the remote version.
@@ -192,12 +180,6 @@ impl UndecidedItem {
     /// Whether a user can select the item by this name. The kind of a config is optional.
     pub fn has_name(&self, name: &str) -> bool {
         self.item == name || self.item.strip_prefix("config ") == Some(name)
-    }
-
-    /// Whether the item is a deletion that awaits an operator.
-    pub fn is_held_deletion(&self) -> bool {
-        self.is_held
-            .unwrap_or_else(|| HELD_DELETION_REASONS_OF_0_8.contains(&self.reason.as_str()))
     }
 }
 

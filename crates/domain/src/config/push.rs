@@ -11,7 +11,7 @@ use crate::model::Md5;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RevisionList {
-    /// Whether the cluster records revisions, which it does from feature level 9 on.
+    /// Always true. The command line of the previous release needs this field.
     pub is_recorded: bool,
     /// The stable versions that have a revision, and the deletions that a push may not revert.
     pub revisions: Vec<ConfigRevision>,

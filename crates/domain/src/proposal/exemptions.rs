@@ -49,21 +49,19 @@ pub struct Exemption {
 }
 
 impl Exemption {
-    /// The exemptions that remain under these rules. `has_application_data` is true from feature level 9.
-    pub fn list(rules: &[Rule], has_application_data: bool) -> Vec<Exemption> {
+    /// The exemptions that remain under these rules.
+    pub fn list(rules: &[Rule]) -> Vec<Exemption> {
         let is_covered = |group: &str| {
             rules.iter().any(|rule| {
                 let covers_all_names = matches!(Pattern::blur(&rule.data_id), Pattern::Any);
                 rule.approvals > 0 && rule.group_name == group && covers_all_names
             })
         };
-        let remaining = NAMES.into_iter().filter(|(_, group, _)| {
-            !is_covered(group) && (has_application_data || LEVEL_8_EXEMPT_GROUPS.contains(group))
-        });
+        let remaining = NAMES.into_iter().filter(|(_, group, _)| !is_covered(group));
         let exemptions = remaining.map(|(kind, group, data_id)| Exemption {
             kind,
             group_name: group.to_owned(),
-            data_id: if has_application_data { data_id } else { "*" }.to_owned(),
+            data_id: data_id.to_owned(),
         });
         exemptions.collect()
     }

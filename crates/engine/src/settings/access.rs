@@ -82,8 +82,6 @@ pub enum AuthMode {
 pub enum ClientAuthentication {
     /// Applications must log in, whatever the cluster-wide switch says.
     Required,
-    /// Applications need no login, whatever the cluster-wide switch says. Only nodes of version 0.8 report this.
-    Disabled,
     /// The cluster-wide switch decides.
     BySwitch,
 }

@@ -502,7 +502,7 @@ pub const SETTINGS: &[Setting] = &[
         "LEVEL",
         "none: the highest level that all members support",
         "Highest feature level that the cluster may reach while a member runs with this setting. Use it to allow a \
-         downgrade to the previous version. It must be at least 8, and does not lower a level that the cluster has already reached.",
+         downgrade to the previous version. It must be at least 9, and does not lower a level that the cluster has already reached.",
     ),
     define_setting(
         CONFIG_HELP_GROUP,

@@ -140,7 +140,7 @@ impl ChangeJson {
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Stable, caller);
             removal.gray_name = gray_name;
             release.remove(removal, expected);
-            configs.releases.expect_attributes(release, base.as_ref());
+            release.expect_attributes_in_last_step(base.as_ref());
             return Ok(());
         };
         let expected = match gray {
@@ -169,7 +169,7 @@ impl ChangeJson {
             new = new.inherit_attributes(&base.attributes)?;
         }
         release.publish(configs.prepare_publish(new, caller)?, expected);
-        configs.releases.expect_attributes(release, base.as_ref());
+        release.expect_attributes_in_last_step(base.as_ref());
         Ok(())
     }
 }

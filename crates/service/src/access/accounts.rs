@@ -14,7 +14,7 @@ use domain::access::{
     PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{Command, Feature, Outcome, Reader};
+use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::{self, ExternalAuth};
@@ -398,11 +398,7 @@ impl Accounts {
 
     /// Stores that the directory has rejected a login as that of a disabled account. The login does not wait for this.
     pub(super) fn record_disabled_login(&self, account: &Account) {
-        if self.state.has_feature(Feature::DisabledLogins) {
-            self.store_in_background(DirectoryEdit::LoginDisabled(account.clone()));
-        } else {
-            self.record_account_status(account, None);
-        }
+        self.store_in_background(DirectoryEdit::LoginDisabled(account.clone()));
     }
 
     fn store_in_background(&self, status: DirectoryEdit) {

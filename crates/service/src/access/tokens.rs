@@ -106,7 +106,7 @@ impl Access {
         }
         if checked
             .logout
-            .is_some_and(|logout| self.is_logged_out(logout, &directory))
+            .is_some_and(|logout| directory.logouts().has_ended(logout))
         {
             return Err(TokenError::Expired.into());
         }

@@ -18,7 +18,7 @@ use domain::ai::prompts_and_skills::{
 };
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
-use domain::state::{Event, Feature, ReadError, Reader};
+use domain::state::{Event, ReadError, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum total number of prompts and skills. Each uses a few KiB of memory.
@@ -299,9 +299,7 @@ impl AiResources {
             let before = self.require_resource(key)?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(rejection_error)?;
-            if self.applied.state.has_feature(Feature::AiRollbacks) {
-                after.record_reverted_labels(&before);
-            }
+            after.record_reverted_labels(&before);
             let applied = Arc::clone(&self.applied);
             let named = key.clone();
             let old = Arc::clone(&before);

@@ -20,7 +20,6 @@ use domain::ai::prompts_and_skills::{
 use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
-use domain::state::Feature;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -224,9 +223,7 @@ impl AiResources {
             let (version, contents) = after
                 .create_draft(version.as_deref(), new.overwrites, content)
                 .map_err(rejection_error)?;
-            if let Some(base) = &new.based_on
-                && self.store.configs.state.has_feature(Feature::AiRollbacks)
-            {
+            if let Some(base) = &new.based_on {
                 after.set_draft_base(base);
             }
             if new.publishes {

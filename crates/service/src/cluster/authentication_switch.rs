@@ -6,7 +6,6 @@ use crate::access::ApiArea;
 use crate::access::unauthorized_requests::LISTED_REQUESTS_MAX;
 use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
-use domain::state::Feature;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::ClientAuthentication;
@@ -39,7 +38,8 @@ impl Cluster {
         );
 
         let warnings = if is_required {
-            self.check_turning_on(&reports, is_forced).await?
+            self.check_turning_on(&reports, is_forced).await?;
+            Vec::new()
         } else {
             self.check_turning_off(&reports, is_forced)?
         };
@@ -50,7 +50,7 @@ impl Cluster {
         Ok(warnings)
     }
 
-    async fn check_turning_on(&self, reports: &Reports, is_forced: bool) -> Result<Vec<String>> {
+    async fn check_turning_on(&self, reports: &Reports, is_forced: bool) -> Result<()> {
         if reports.len() > 1 && !self.peers.credentials.token.is_set() {
             return Err(Error::Invalid(
                 "a cluster of several nodes that requires logins also needs a cluster token: stop all nodes, set the \
@@ -59,21 +59,14 @@ impl Cluster {
             ));
         }
 
-        let may_be_ignored = !self.state.has_feature(Feature::BindingSwitch);
-        let mut warnings = Vec::new();
+        if is_forced {
+            return Ok(());
+        }
+
         for (node, report) in reports {
-            match report.as_ref().map(|report| report.client_authentication) {
-                Some(ClientAuthentication::Disabled) if !is_forced => {
-                    return Err(Error::Invalid(overridden_message(*node)));
-                }
-                Some(ClientAuthentication::Disabled) => warnings.push(overridden_message(*node)),
-                None if may_be_ignored => warnings.push(unknown_setting_message(*node)),
-                _ => {}
-            }
-            if !is_forced
-                && report
-                    .as_ref()
-                    .is_some_and(|report| report.ignores_anonymous_clients)
+            if report
+                .as_ref()
+                .is_some_and(|report| report.ignores_anonymous_clients)
             {
                 return Err(Error::Invalid(format!(
                     "node {node} cannot tell which clients would be rejected: create an administrator, and set \
@@ -81,11 +74,7 @@ impl Cluster {
                 )));
             }
         }
-
-        if !is_forced {
-            self.check_no_client_is_rejected().await?;
-        }
-        Ok(warnings)
+        self.check_no_client_is_rejected().await
     }
 
     fn check_turning_off(&self, reports: &Reports, is_forced: bool) -> Result<Vec<String>> {
@@ -141,19 +130,6 @@ impl Cluster {
         }
         Ok(())
     }
-}
-
-fn overridden_message(node: u64) -> String {
-    format!(
-        "RNACOS_ENABLE_OPEN_API_AUTH is set on node {node} and overrides the cluster-wide authentication setting: unset \
-         the variable and restart that node"
-    )
-}
-
-fn unknown_setting_message(node: u64) -> String {
-    format!(
-        "node {node} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there"
-    )
 }
 
 fn required_message(node: u64) -> String {

@@ -96,10 +96,8 @@ pub(crate) struct StateDigests {
     /// What the node's settings decide about client authentication.
     pub(super) client_authentication: ClientAuthentication,
     /// Whether the node serves other machines without a setting, and so cannot run with the switch off.
-    #[serde(default)]
     pub(super) depends_on_switch: bool,
     /// Whether the node serves clients without a login, and does not record them.
-    #[serde(default)]
     pub(super) ignores_anonymous_clients: bool,
 }
 

@@ -232,7 +232,7 @@ impl StepPlanner<'_> {
         );
         // A start overwrites no attributes.
         if running.is_some() {
-            configs.releases.expect_attributes(release, checked_base.as_ref());
+            release.expect_attributes_in_last_step(checked_base.as_ref());
         }
 
         Ok(GrayStepPlan {
@@ -279,9 +279,7 @@ impl StepPlanner<'_> {
         });
         release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
         let replaced = PublishedVersion::from_stored_versions(&self.stored, "");
-        self.configs
-            .releases
-            .expect_attributes(release, replaced.as_ref());
+        release.expect_attributes_in_last_step(replaced.as_ref());
         release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));
         Ok(self.plan_for_promote_or_stop(gray, self.stable_content(), content))
     }

@@ -500,7 +500,7 @@ impl Configs {
         if change.operation == Operation::Insert {
             let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
-            self.releases.expect_attributes(release, current.as_ref());
+            release.expect_attributes_in_last_step(current.as_ref());
             return Ok(UndoEffect::Remove);
         }
         let mut publication = self.build_restore_publish(caller, change);
@@ -509,7 +509,7 @@ impl Configs {
             publication.publish.gray_base = BaseUpdate::Set(base);
         }
         release.publish(publication, expected);
-        self.releases.expect_attributes(release, current.as_ref());
+        release.expect_attributes_in_last_step(current.as_ref());
         Ok(if current_md5.is_some() {
             UndoEffect::Change
         } else {

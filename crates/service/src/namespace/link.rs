@@ -89,7 +89,6 @@ impl Services {
         let state = &self.namespaces.state;
         self.access
             .check_caller_permission(caller, &AccessRequirement::Administrator)?;
-        self.namespaces.check_links_enabled()?;
         if caller.release_options.proposal.is_some() {
             return Err(Error::Invalid(
                 "the parent of a namespace changes immediately: it cannot be proposed or scheduled"

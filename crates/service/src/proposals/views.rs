@@ -15,7 +15,7 @@ use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::exemptions::Exemption;
 use domain::proposal::review::{ProposalView, ProposedContent};
 use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
-use domain::state::{Feature, ReadError, Reader};
+use domain::state::{ReadError, Reader};
 use engine::clock;
 use engine::error::Result;
 
@@ -124,14 +124,13 @@ impl Proposals {
     ) -> Result<ApprovalRulesView> {
         let all_rules = self.state.approval_rules();
         let rules = all_rules.for_namespace(&namespace).to_vec();
-        let has_application_data = self.state.has_feature(Feature::ApplicationData);
         if self
             .access
             .check_caller_permission(caller, &AccessRequirement::Administrator)
             .is_err()
         {
             return Ok(ApprovalRulesView {
-                exemptions: Exemption::list(&rules, has_application_data),
+                exemptions: Exemption::list(&rules),
                 rules,
                 ..ApprovalRulesView::default()
             });
@@ -150,7 +149,7 @@ impl Proposals {
         read_storage(&self.state, move |state| {
             Ok(ApprovalRulesView {
                 rules,
-                exemptions: Exemption::list(&previewed_rules, has_application_data),
+                exemptions: Exemption::list(&previewed_rules),
                 relaxes,
                 programs: automated_writers(state, &namespace)?,
                 unmatched_rules: unmatched_rules(state, &namespace, &previewed_rules),

@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Release, Releases, config_display_name};
+use super::{Releases, config_display_name};
 use crate::base::caller::Caller;
 use domain::access::{Action, Resource};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::model::{Attributes, ConfigKey};
 use domain::proposal::PublishedVersion;
-use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// The version that a change expects to replace.
@@ -56,16 +55,6 @@ impl Releases {
             config_display_name(base.key),
             BatchStepError::PreconditionFailed
         )))
-    }
-
-    /// Makes the last step of a release fail unless its version still has the attributes of `published`. Below feature
-    /// level 9, the state checks only the content.
-    pub fn expect_attributes(&self, release: &mut Release, published: Option<&PublishedVersion>) {
-        if let Some(version) = published
-            && self.state.has_feature(Feature::AttributePreconditions)
-        {
-            release.expect_attributes_in_last_step(version.attributes_digest());
-        }
     }
 }
 

@@ -9,6 +9,7 @@ use domain::config::{
     Authorship, ConfigId, ImportedChange, Publish, PublishPrecondition, Removal, SelectedVersion,
 };
 use domain::model::{Md5, NamespaceId};
+use domain::proposal::PublishedVersion;
 use domain::secret::{PinRequest, PinnedVersion};
 use domain::state::{BATCH_STEPS_MAX, Command};
 use engine::error::{Error, Result};
@@ -215,10 +216,10 @@ impl Release {
         self.steps.push(BatchStep::remove(removal, expected));
     }
 
-    /// See [`BatchStep::expected_attributes`].
-    pub(super) fn expect_attributes_in_last_step(&mut self, digest: Md5) {
+    /// Makes the last step fail unless its version still has the attributes of `published`.
+    pub fn expect_attributes_in_last_step(&mut self, published: Option<&PublishedVersion>) {
         if let Some(step) = self.steps.last_mut() {
-            step.expected_attributes = Some(digest);
+            step.expected_attributes = published.map(PublishedVersion::attributes_digest);
         }
     }
 

@@ -13,7 +13,7 @@ use domain::config::provenance::{ChangeSource, Provenance, have_same_values};
 use domain::config::push::{ConfigRevision, PushConflict, PushMode, PushedChange, RevisionList, SeenVersion};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::PublishedVersion;
-use domain::state::{Command, Feature, Outcome};
+use domain::state::{Command, Outcome};
 use engine::error::{Error, Result};
 
 /// Total size of the contents that one log entry adopts, in bytes. The state machine rewrites their rows.
@@ -47,7 +47,7 @@ impl Releases {
             }
         }
         Ok(RevisionList {
-            is_recorded: self.state.has_feature(Feature::PushConflicts),
+            is_recorded: true,
             revisions,
         })
     }
@@ -83,9 +83,6 @@ impl Releases {
         mut release: Release,
         seen: &HashMap<ConfigKey, SeenVersion>,
     ) -> Result<ReleaseResult> {
-        if !self.state.has_feature(Feature::PushConflicts) {
-            return self.execute(caller, release).await;
-        }
         Release::check_change_count(release.steps.len())?;
         self.check_release_permissions(caller, &release)?;
 
@@ -140,9 +137,6 @@ impl Releases {
         Release::check_change_count(revisions.len())?;
         for (key, _) in &revisions {
             self.check_permission(caller, Resource::config(key), Action::Read)?;
-        }
-        if !self.state.has_feature(Feature::PushConflicts) {
-            return Ok(());
         }
 
         let is_writable = |(key, _): &(ConfigKey, u64)| self.is_permitted(caller, key, Action::Write);

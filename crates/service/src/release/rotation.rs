@@ -41,7 +41,7 @@ impl Releases {
             ..ReleaseResult::default()
         };
         if let Some(proposal_options) = options.proposal {
-            let warnings = self.warnings_to_store(caller, Vec::new());
+            let warnings = Releases::warnings_to_store(caller, Vec::new());
             let edit = ProposalEdit {
                 rotation: Some(rotation.clone()),
                 ..to_proposal_edit(proposal_options, reason, warnings, Release::default())

@@ -18,8 +18,6 @@ pub(in crate::config) struct ServerState {
 pub(in crate::config) enum Tracking {
     /// The server does. These are its revisions by GROUP/DATA_ID.
     Revisions(HashMap<String, ConfigRevision>),
-    /// Nothing: rnacos has no conflicts below feature level 9.
-    None,
     /// The state file does, because the server is not rnacos.
     StateFile,
 }
@@ -34,14 +32,13 @@ impl ServerState {
         // IMPORTANT: the revisions are read first. In the other order, a directory could record or adopt the revision of
         // a concurrent change that it has not seen.
         let tracking = match client.config_revisions(namespace).await? {
-            Some(list) if list.is_recorded => {
+            Some(list) => {
                 let name =
                     |revision: &ConfigRevision| format!("{}/{}", revision.group_name, revision.data_id);
                 let revisions = list.revisions.into_iter();
                 Tracking::Revisions(revisions.map(|revision| (name(&revision), revision)).collect())
             }
-            None if !client.supports_secrets().await? => Tracking::StateFile,
-            _ => Tracking::None,
+            None => Tracking::StateFile,
         };
 
         let mut configs = client.configs_with_attributes(namespace).await?;
@@ -64,7 +61,7 @@ impl Tracking {
     pub(super) fn revision(&self, group: &str, data_id: &str) -> Option<&ConfigRevision> {
         match self {
             Tracking::Revisions(revisions) => revisions.get(&format!("{group}/{data_id}")),
-            Tracking::None | Tracking::StateFile => None,
+            Tracking::StateFile => None,
         }
     }
 

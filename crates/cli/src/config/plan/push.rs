@@ -92,7 +92,7 @@ impl PushPlan {
                     .await?;
                 plan.files_to_record(state, files)
             }
-            (Tracking::StateFile, None) | (Tracking::None, _) => FollowUp::Nothing,
+            (Tracking::StateFile, None) => FollowUp::Nothing,
         };
         Ok(PushPlan {
             namespace: namespace.to_owned(),

@@ -1,8 +1,8 @@
-//! Only a cluster that is created at feature level 9 has health checks by default.
+//! Only a cluster that is created at feature level 9 or later has health checks by default.
 
 use super::run_command;
 use super::support::{Node, publish_command};
-use crate::state::Command;
+use crate::state::{Command, FEATURE_LEVEL_MAX};
 
 fn has_checks(node: &Node) -> bool {
     node.reader().documents().has_health_checks_by_default()
@@ -10,7 +10,7 @@ fn has_checks(node: &Node) -> bool {
 
 #[test]
 fn new_cluster_has_checks() {
-    let (node, log) = Node::at_level(9);
+    let (node, log) = Node::at_level(FEATURE_LEVEL_MAX);
     assert!(has_checks(&node));
     node.state().sync().expect("syncs");
     assert!(has_checks(&node.restart(&log)));

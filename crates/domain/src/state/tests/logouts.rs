@@ -5,7 +5,7 @@ use super::support::{Log, Node};
 use crate::access::{DirectoryEdit, Logout};
 use crate::kinds::tables::LOGOUTS;
 use crate::state::backup::BackupScope;
-use crate::state::{Command, InvalidCommand, Outcome};
+use crate::state::{Command, Outcome};
 
 fn node_at_feature_level(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
@@ -22,13 +22,6 @@ fn log_out(session: u64, until_s: u64, now_s: u64) -> Command {
 fn ended_sessions(node: &Node) -> Vec<u64> {
     let directory = node.reader().access_directory();
     directory.logouts().iter().map(|logout| logout.session).collect()
-}
-
-#[test]
-fn logout_needs_level_9() {
-    let (mut node, mut log) = node_at_feature_level(8);
-    let outcome = run_command(&mut node, &mut log, log_out(1, 100, 0));
-    assert_eq!(outcome, Outcome::Refused(InvalidCommand::FeatureLevel));
 }
 
 #[test]

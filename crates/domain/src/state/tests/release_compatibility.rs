@@ -58,7 +58,7 @@ fn replaying_released_log_reproduces_tables() {
         levels.insert(all.level);
     }
     assert!(
-        levels.is_superset(&(1..=8).collect()),
+        levels.is_superset(&(1..=9).collect()),
         "there are only archives of the levels {levels:?}"
     );
 }

@@ -48,7 +48,7 @@ fn undecided_item(key: &SyncKey, base: &ItemBase, registry: &str) -> Option<Unde
             .map(|field| field.name().to_owned())
             .collect(),
         reason: reason.to_owned(),
-        is_held: Some(base.held_deletion.is_some() && !base.is_distrusted),
+        is_held: base.held_deletion.is_some() && !base.is_distrusted,
         ours_md5: local.map(|version| version.md5.to_string()),
         theirs_md5: remote.map(|version| version.md5.to_string()),
     })
