@@ -41,7 +41,7 @@ const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
 /// while a node is being upgraded.
 const POLL_HOLD_TIME: Duration = Duration::from_secs(10);
 /// Setting that holds the cluster at the feature level of the previous release, so that a rollback remains possible.
-const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "8");
+const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "9");
 
 /// Parameters of the rolling upgrade scenario.
 #[derive(Debug, Clone)]

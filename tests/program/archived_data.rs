@@ -128,6 +128,11 @@ fn backup_of_feature_level_8_restores_intact() {
     assert_backup_restores_intact("e60017cee", "level-8.backup");
 }
 
+#[test]
+fn backup_of_feature_level_9_restores_intact() {
+    assert_backup_restores_intact("786dedd4a", "level-9.backup");
+}
+
 fn assert_backup_restores_intact(release: &str, backup: &str) {
     let unpacked = unpack_for_upgrade(release);
     let dir = unpacked.path().join("one");

@@ -1,7 +1,7 @@
 //! The contract of the CLI with scripts: exit codes, JSON documents, table columns and defaults. Human-readable
 //! messages are not part of it.
 //!
-//! `tests/fixtures/released/e60017cee.commands.txt` is what version 0.8 does for the cases in `contract/cases.txt`. To
+//! `tests/fixtures/released/786dedd4a.commands.txt` is what version 0.9 does for the cases in `contract/cases.txt`. To
 //! record it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields, and tables may gain
 //! columns at the end.
 
@@ -16,48 +16,11 @@ use support::process::binary_path;
 
 const RECORDED_RESULTS_PATH: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/tests/fixtures/released/e60017cee.commands.txt"
+    "/tests/fixtures/released/786dedd4a.commands.txt"
 );
 
-/// The deliberate differences from version 0.8: each recorded case with its current result.
-const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
-    // A pulled directory is pushed to its own namespace, where nothing differs.
-    (
-        "config push pulled --yes --json",
-        "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .done:bool .message:string .namespace:string",
-    ),
-    // Without a policy, an item is kept as with `skip`, but an outdated one is a failure.
-    ("default of export nacos ", "missing"),
-    ("default of export r-nacos ", "missing"),
-    ("default of import mysql ", "missing"),
-    ("default of import nacos ", "missing"),
-    ("default of import r-nacos ", "missing"),
-    ("default of import sql ", "missing"),
-    ("default of import zip ", "missing"),
-    // A running sync keeps its choice.
-    ("default of follow nacos ", "missing"),
-    // A write to a misspelled namespace is rejected.
-    ("config put a.yaml one -n prdo", "1 nothing"),
-    (
-        "config put a.yaml one -n prdo --json",
-        "1 json .done:bool .message:string",
-    ),
-    // The name of a namespace is accepted.
-    ("config put a.yaml one -n Production --dry-run", "0 text"),
-    (
-        "config put a.yaml one -n Production --dry-run --json",
-        "0 json .done:bool .dryRun:bool .message:string .published:bool",
-    ),
-    // A restored node without a choice of authentication serves only this machine, so there is no warning.
-    (
-        "restore all.backup --data-dir restored --json",
-        "0 json .done:bool .message:string",
-    ),
-    (
-        "restore all.backup --data-dir restored -- again --json",
-        "1 json .done:bool .message:string",
-    ),
-];
+/// The deliberate differences from version 0.9: each recorded case with its current result.
+const INTENDED_DIFFERENCES: &[(&str, &str)] = &[];
 
 /// Commands that print no data.
 const COMMANDS_WITHOUT_JSON: &[&str] = &["completions", "man"];
@@ -111,7 +74,7 @@ fn commands_keep_contract_of_previous_release() {
             None => now == *before || (before.contains('|') && now.starts_with(&format!("{before}|"))),
         };
         if !is_kept {
-            writeln!(broken, "{case}\n  0.8: {before}\n  now: {now}").expect("it is a string");
+            writeln!(broken, "{case}\n  0.9: {before}\n  now: {now}").expect("it is a string");
         }
     }
     assert!(broken.is_empty(), "{broken}");

@@ -129,7 +129,7 @@ fn data_of_0_8_stays_usable_after_a_refusal() {
         let site = original.copy(settings);
         let outcome = site.outcome();
         if outcome == Refused {
-            site.assert_0_8_starts();
+            site.assert_is_at_level_8();
         }
         outcome
     });

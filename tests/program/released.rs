@@ -1,21 +1,24 @@
 //! Compatibility with the previous release: its routes, settings, flags and metrics still exist.
 
+mod level_8;
 pub(crate) mod responses;
 mod running_gray;
 mod running_work;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use support::process::{Node, RELEASED_FIXTURES_DIR, run_and_capture_output, unpack_release_fixture};
+use support::process::{
+    Node, RELEASED_FIXTURES_DIR, run_and_capture_output, unpack_archive, unpack_release_fixture,
+};
 
 /// The released commits, oldest first.
-pub(crate) const RELEASE_COMMITS: [&str; 8] = [
+pub(crate) const RELEASE_COMMITS: [&str; 9] = [
     "64e7c5f",
     "3f045f5",
     "c6013ff",
@@ -24,6 +27,7 @@ pub(crate) const RELEASE_COMMITS: [&str; 8] = [
     "0c5b23ee",
     "930e5df9",
     "e60017cee",
+    "786dedd4a",
 ];
 
 /// Unpacks the data directories of a release, and takes the upgrade step of the changelog: a node whose env file has
@@ -42,6 +46,13 @@ pub(crate) fn unpack_for_upgrade(release: &str) -> TempDir {
         }
     }
     unpacked
+}
+
+/// Puts a data directory of feature level 8 into `dir/db`. Version 0.9 has written it while that level was held.
+pub(crate) fn unpack_data_of_level_8(name: &str, dir: &Path) {
+    let archive = Path::new(RELEASED_FIXTURES_DIR).join("level-8/786dedd4a.tar.gz");
+    unpack_archive(&archive, dir);
+    fs::rename(dir.join(name), dir.join("db")).expect("a data directory");
 }
 
 /// The flags, variables, metrics and routes of the previous release.
@@ -101,12 +112,7 @@ fn released_metrics_still_exist() {
 }
 
 /// Routes whose HTTP status has changed on purpose, or that were removed: method, path and current status.
-const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 4] = [
-    ("POST", "/v3/admin/cs/config/batch", 405),
-    ("POST", "/v3/console/cs/config/batch", 404),
-    ("POST", "/v3/console/rnacos/follow/base", 500),
-    ("PUT", "/v3/console/rnacos/follow/base", 500),
-];
+const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
 #[test]

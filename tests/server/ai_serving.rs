@@ -528,7 +528,9 @@ impl Text<'_> {
 async fn neither_build_nor_withdrawal_selects_a_rolled_back_prompt_or_skill() {
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
-    server.wait_for_feature_level("9").await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     for (path, publishes) in [("/prompt", "true"), ("/skills", "false")] {
         let text = Text {
             server: &server,
@@ -577,7 +579,9 @@ async fn neither_build_nor_withdrawal_selects_a_rolled_back_prompt_or_skill() {
 #[tokio::test(flavor = "multi_thread")]
 async fn draft_with_rolled_back_content_needs_a_version_number() {
     let server = TestServer::start_open().await;
-    server.wait_for_feature_level("9").await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     let text = Text {
         server: &server,
         path: "/prompt",
@@ -646,24 +650,6 @@ async fn undo_of_a_prompt_rollback_returns_to_the_replaced_version() {
         .await
         .assert_ok();
     assert_eq!(prompt.served("").await.as_deref(), Some("0.0.2"));
-    server.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn prompt_rollback_is_not_recorded_below_its_feature_level() {
-    let server = TestServer::start_ready(&[("RNACOS_FEATURE_LEVEL_MAX", "8")]).await;
-    let prompt = Text {
-        server: &server,
-        path: "/prompt",
-    };
-    prompt.build("good").await;
-    prompt.build("bad").await;
-    prompt
-        .post("draft", &[("basedOnVersion", "0.0.1"), ("publish", "true")])
-        .await;
-    let versions = send_ok(&server, "GET", "/prompt/versions", &[("promptKey", "steps")]).await;
-    assert_eq!(versions["totalCount"], 3);
-    assert_eq!(versions["pageItems"][1]["rolledBack"], false);
     server.close().await;
 }
 

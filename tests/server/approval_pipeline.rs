@@ -199,57 +199,6 @@ async fn wildcard_rule_skips_only_what_applications_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn level_8_keeps_its_exempt_groups_and_has_no_approver_roles() {
-    let site = Site::start_with(&[
-        ("RNACOS_FEATURE_LEVEL_MAX", "8"),
-        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
-    ])
-    .await;
-    let with_role = site
-        .set_rules(json!([{"approvals": 1, "approverRole": "ops"}]))
-        .await;
-    assert_contains(&with_role.body, "feature level 9");
-    site.set_rules(json!([{"approvals": 1, "approverRole": ""}]))
-        .await
-        .assert_ok();
-
-    assert_eq!(site.publish("mapping", "routes.yaml", &[]).await, 200);
-    assert_eq!(site.publish(REVISION, "stock", &[]).await, 403);
-    let first = site.propose(&site.ann, &["g"], "1", "").await;
-    assert_ne!(site.propose(&site.ann, &["g"], "1", "").await["id"], first["id"]);
-    site.server.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn rule_of_level_8_skips_application_data_after_the_upgrade_and_a_restart() {
-    let directory = Arc::new(tempfile::tempdir().expect("a directory"));
-    for (level, is_upgraded) in [("8", false), ("9", true), ("9", true)] {
-        let settings = [
-            ("RNACOS_FEATURE_LEVEL_MAX", level),
-            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ];
-        let server = TestServer::start_in_directory(Arc::clone(&directory), &settings).await;
-        server.wait_until_ready().await;
-        server.wait_for_feature_level(level).await;
-        if !is_upgraded {
-            let rules = [("rules", r#"[{"approvals":1}]"#)];
-            server.put(RULES_PATH).query(&rules).await.assert_ok();
-        }
-
-        let is_accepted = async |group: &str, data_id: &str| {
-            let form = format!("group={group}&dataId={data_id}&content=x");
-            server.post(CONFIGS_PATH, &form).await.status == 200
-        };
-        assert_eq!(is_accepted(REVISION, "stock").await, is_upgraded);
-        assert_eq!(is_accepted("mapping", "routes.yaml").await, !is_upgraded);
-        // The publish of level 8 keeps its effect.
-        let read = server.get(&format!("{CONFIGS_PATH}?group=mapping&dataId=routes.yaml"));
-        assert_eq!(read.await.body, "x");
-        server.close().await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn rejected_writes_of_applications_are_listed_and_do_not_block_the_switch() {
     let site = Site::start_with(&[("RNACOS_ENABLE_OPEN_API_AUTH", "observe")]).await;
     site.set_rules(json!([{"approvals": 1}])).await.assert_ok();

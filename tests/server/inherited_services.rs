@@ -334,7 +334,9 @@ async fn starting_node_does_not_take_an_unloaded_service_for_empty() {
     let directory = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = TestServer::start_in_directory(Arc::clone(&directory), &[CONSOLE_AUTH_DISABLED]).await;
     server.wait_until_ready().await;
-    server.wait_for_feature_level("9").await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     create_chain(&server).await;
     register(&server, "common", "shop", 1).await;
     server.close().await;

@@ -51,8 +51,8 @@ async fn missing_or_disabled_account_loses_its_access_until_it_is_found_again() 
         .push(("userAccountControl".to_owned(), "514".to_owned()));
     let all = ["ann", "bob", "cat"].map(account);
 
-    // Level 8 is that of a rolling upgrade.
-    for level in ["8", "9"] {
+    // Level 9 is that of a rolling upgrade.
+    for level in ["9", "10"] {
         let directory = MockLdapServer::start_with_entries(&all).await;
         let server = server_with_settings(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", level)]).await;
         let ann = login_token(&server, "ann", "right").await;

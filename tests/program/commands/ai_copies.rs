@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::run::{run, run_expecting_failure, try_run};
+use crate::released::unpack_data_of_level_8;
 use support::http::{HttpResponse, request};
 use support::process::{Node, combined_output, write_file};
 use support::wait::wait_until_blocking;
@@ -22,18 +23,17 @@ struct Site {
 
 impl Site {
     fn start() -> Site {
-        let site = Site::start_with("");
-        site.node.wait_for_feature_level();
+        let site = Site::start_in(TempDir::new().expect("a directory"));
+        for namespace in ["test", "prod"] {
+            run(site.dir(), &["namespace", "add", namespace]);
+        }
         site
     }
 
-    fn start_with(settings: &str) -> Site {
-        let dir = TempDir::new().expect("a directory");
+    fn start_in(dir: TempDir) -> Site {
         let open = "RNACOS_ENABLE_CONSOLE_AUTH=false\nRNACOS_ENABLE_ADMIN_AUTH=false\n";
-        let node = Node::start_with_settings(dir.path(), &format!("{open}{settings}")).ready();
-        for namespace in ["test", "prod"] {
-            run(dir.path(), &["namespace", "add", namespace]);
-        }
+        let node = Node::start_with_settings(dir.path(), open).ready();
+        node.wait_for_feature_level();
         Site { dir, node }
     }
 
@@ -430,21 +430,11 @@ fn migration_skips_a_name_that_has_another_id() {
 
 #[test]
 fn old_namesakes_are_reported_and_the_one_with_providers_is_served() {
-    let site = Site::start_with("RNACOS_FEATURE_LEVEL_MAX=8\n");
-    site.deploy_weather("prod", "1.0.0");
+    // The data has `weather` 1.0.0 with a provider in `prod`, and a copy of 1.1.0 with another ID and no provider.
+    let dir = TempDir::new().expect("a directory");
+    unpack_data_of_level_8("namesakes", dir.path());
+    let site = Site::start_in(dir);
     let id = OTHER_ID;
-    let service =
-        json!({"namespaceId": "prod", "groupName": "mcp-endpoints", "serviceName": "weather::1.1.0"});
-    let version =
-        json!({"name": "weather", "version": "1.1.0", "remoteServerConfig": {"serviceRef": service}});
-    let summary = json!({"name": "weather", "versionDetails": [{"version": "1.1.0"}]});
-    for (group, end, content) in [
-        ("mcp-server", "1.1.0-mcp-server", version),
-        ("mcp-server-versions", "mcp-versions", summary),
-    ] {
-        write_file(site.dir(), "content", content.to_string());
-        site.run(&format!("config put {id}-{end}.json content -g {group} -n prod"));
-    }
 
     assert_eq!(site.server("weather")["version"], "1.0.0");
     assert_eq!(site.run("mcp ls -n prod").matches("weather").count(), 1);

@@ -374,17 +374,12 @@ fn versions_from_before_feature_level_9_are_no_conflict() {
     let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
     let run = |line: &str| super::run::run(dir, &Vec::from_iter(line.split(' ')));
-    let node = Node::start_with_settings(dir, "RNACOS_FEATURE_LEVEL_MAX=8\n").ready();
+    // In this data, `a` and `b` were pushed. Then `a` and `c` got a hotfix, and `b` was deleted.
+    crate::released::unpack_data_of_level_8("pushes", dir);
     support::process::write_file(dir, "hotfix", "hotfix");
     for data_id in ["a", "b"] {
         support::process::write_file(dir, &format!("tree/DEFAULT_GROUP/{data_id}"), "pushed");
     }
-    run("config put a hotfix");
-    run("config push tree --yes");
-    run("config put a hotfix");
-    run("config rm b");
-    run("config put c hotfix");
-    node.stop();
 
     let node = Node::start_with_settings(dir, "").ready();
     node.wait_for_feature_level();

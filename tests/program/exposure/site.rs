@@ -7,8 +7,8 @@ use tempfile::TempDir;
 
 use support::http::{HttpResponse, request};
 use support::process::{
-    Node, RELEASED_FIXTURES_DIR, binary_path, local_token, operator_command, run_successfully,
-    run_with_input, unpack_archive, write_settings,
+    Node, RELEASED_FIXTURES_DIR, local_token, operator_command, run_successfully, run_with_input,
+    unpack_archive, write_settings,
 };
 use support::wait::{block_on, wait_until_blocking};
 
@@ -17,9 +17,6 @@ pub(super) const SETTINGS: [&str; 4] = ["", "true", "false", "observe"];
 
 pub(super) const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 pub(super) const SWITCH: &str = "/nacos/v3/console/rnacos/access/required";
-
-/// Names a binary of version 0.8. Without it, this version stands in, held at the feature level of 0.8.
-const PREVIOUS_BINARY_VARIABLE: &str = "PREVIOUS_BINARY";
 
 /// The response to another machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -148,20 +145,11 @@ impl Site {
         self.send_as_operator(node, "PUT", &format!("{SWITCH}?force=true&required={is_on}"))
     }
 
-    pub(super) fn assert_0_8_starts(&self) {
-        let (http, _) = write_settings(
-            self.path(),
-            "RNACOS_ENABLE_OPEN_API_AUTH=false\nRNACOS_FEATURE_LEVEL_MAX=8",
-        );
-        let mut command =
-            Command::new(std::env::var_os(PREVIOUS_BINARY_VARIABLE).map_or_else(binary_path, Into::into));
-        command.env_clear().current_dir(self.path()).args(["-e", "env"]);
-        let node = Node::start_with_command(command, http, &self.path().join("log")).ready();
+    /// Version 0.8 can use the data as long as no start has raised its feature level. So the next start must do that.
+    pub(super) fn assert_is_at_level_8(&self) {
+        let settings = "RNACOS_ENABLE_OPEN_API_AUTH=false\nRNACOS_FEATURE_LEVEL_MAX=9";
+        let node = Node::start_with_settings(self.path(), settings).ready();
+        node.wait_for_log(0, "raised the feature level");
         assert_eq!(node.send_request("GET", CONFIG).body, "stored-content");
-        assert_eq!(
-            node.send_request("GET", "/metrics")
-                .metric::<u32>("rnacos_feature_level"),
-            8
-        );
     }
 }

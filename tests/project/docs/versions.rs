@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::pages::{headings, read, text_files};
 
 /// The released versions and their commits, oldest first.
-const RELEASES: [(&str, &str); 8] = [
+const RELEASES: [(&str, &str); 9] = [
     ("0.1", "64e7c5f"),
     ("0.2", "3f045f5"),
     ("0.3", "c6013ff"),
@@ -17,6 +17,7 @@ const RELEASES: [(&str, &str); 8] = [
     ("0.6.0", "0c5b23ee"),
     ("0.7.0", "930e5df9"),
     ("0.8.0", "e60017cee"),
+    ("0.9.0", "786dedd4a"),
 ];
 
 const CURRENT_VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -156,7 +156,9 @@ async fn logout_reaches_every_node_and_survives_a_restart_of_all() {
     let joining = Node::joining(2, &first);
     let second = joining.try_start_with(&CLUSTER_SETTINGS).await.expect("it joins");
     admin_token(&second).await;
-    second.wait_for_feature_level("9").await;
+    second
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     let ended = expiring_session_cookie(&first).await;
     let other = expiring_session_cookie(&first).await;
 
@@ -192,7 +194,9 @@ async fn logout_without_a_majority_fails_and_keeps_the_cookie() {
     let joining = Node::joining(2, &first);
     let second = joining.try_start_with(&CLUSTER_SETTINGS).await.expect("it joins");
     admin_token(&second).await;
-    second.wait_for_feature_level("9").await;
+    second
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     second
         .wait_for_status("become a voter", |status| {
             status.raft.configuration.voters.len() == 2
@@ -205,71 +209,6 @@ async fn logout_without_a_majority_fails_and_keeps_the_cookie() {
     assert!(response.status >= 500, "{response:?}");
     assert_eq!(response_cookie(&response), None);
     first.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn logout_below_level_9_is_exchanged_and_stored_after_the_upgrade() {
-    let held = [&CLUSTER_SETTINGS[..], &[("RNACOS_FEATURE_LEVEL_MAX", "8")]].concat();
-    let founding = Node::with_empty_data_dir(1);
-    let first = founding.try_start_with(&held).await.expect("it starts");
-    admin_token(&first).await;
-    let joining = Node::joining(2, &first);
-    let second = joining.try_start_with(&held).await.expect("it joins");
-    admin_token(&second).await;
-    let ended = expiring_session_cookie(&first).await;
-    let other = expiring_session_cookie(&first).await;
-
-    log_out(&second, &ended).await.assert_ok();
-    assert!(!is_accepted(&second, &ended).await);
-    assert!(!is_accepted(&first, &ended).await);
-
-    // A restarted node learns about the logout from the other node.
-    second.stop().await;
-    let second = joining
-        .try_start_with(&CLUSTER_SETTINGS)
-        .await
-        .expect("it starts");
-    wait_until("a session is accepted", async || {
-        is_accepted(&second, &other).await
-    })
-    .await;
-    wait_until("node 2 fetches the logout", async || {
-        !is_accepted(&second, &ended).await
-    })
-    .await;
-
-    // The last restart raises the level. Once it is raised, nodes no longer poll their peers.
-    first.stop().await;
-    let first = founding
-        .try_start_with(&CLUSTER_SETTINGS)
-        .await
-        .expect("it starts");
-    first.wait_for_feature_level("9").await;
-    wait_until("a session is accepted", async || {
-        is_accepted(&first, &other).await
-    })
-    .await;
-    wait_until("the logout is stored", async || {
-        let state = first.server().replicated_state().expect("it runs");
-        state.access_directory().logouts().iter().count() == 1
-    })
-    .await;
-
-    second.stop().await;
-    first.stop().await;
-    let (first, second) = tokio::join!(
-        founding.try_start_with(&CLUSTER_SETTINGS),
-        joining.try_start_with(&CLUSTER_SETTINGS)
-    );
-    let first = first.expect("it starts");
-    let second = second.expect("it starts");
-    wait_until("a session is accepted", async || {
-        is_accepted(&first, &other).await
-    })
-    .await;
-    assert!(!is_accepted(&first, &ended).await);
-    second.stop().await;
-    first.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -176,25 +176,6 @@ async fn reader_of_parent_can_be_given_a_child() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn link_needs_feature_level_9() {
-    let node = Node::with_empty_data_dir(1);
-    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "8")];
-    let node = node.try_start_with(&settings).await.expect("it starts");
-    node.wait_until_ready().await;
-
-    let response = node
-        .post(
-            &format!("/nacos{CHILDREN_ROUTE}"),
-            "namespaceId=ann&parent=public",
-        )
-        .await;
-    assert_rejected(&response, 503, "feature level 9");
-    let namespaces = node.get("/nacos/v3/console/core/namespace/list").await.data();
-    assert_eq!(namespaces.as_array().map(Vec::len), Some(1));
-    node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn new_child_gives_its_user_no_existing_configs() {
     let family = Family::start().await;
     family.publish("payments", "a", "private").await;

@@ -206,7 +206,10 @@ async fn change_in_the_parent_reaches_every_child_as_one_version() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_that_moves_to_another_node_accepts_the_list_of_the_new_source() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    cluster.node(1).wait_for_feature_level("9").await;
+    cluster
+        .node(1)
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     create_chain(cluster.node(1)).await;
     cluster.wait_until_applied().await;
     register(cluster.node(1), "dev", "shop", 1).await;

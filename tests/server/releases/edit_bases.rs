@@ -24,7 +24,7 @@ async fn server_at_level(level: &str) -> ReleaseFixture {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn edit_keeps_omitted_attributes_and_rejects_an_outdated_base() {
-    for level in ["8", "9"] {
+    for level in ["9", "10"] {
         let site = server_at_level(level).await;
         let status = async |body: Value| site.try_release(&site.admin, &body).await.0;
         let imported = json!({"type": "yaml", "desc": "first", "configTags": "a,b,c,d,e,f", "schema": "s"});
@@ -67,7 +67,7 @@ async fn edit_keeps_omitted_attributes_and_rejects_an_outdated_base() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_one_of_concurrent_attribute_edits_is_published() {
-    let site = server_at_level("9").await;
+    let site = server_at_level("10").await;
     for round in 0..5 {
         let base = format!("base {round}");
         site.release(json!({"changes": [change(Some("same"), json!({"desc": base}))]}))

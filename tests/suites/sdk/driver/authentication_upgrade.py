@@ -1,4 +1,4 @@
-"""Upgrades an open cluster of version 0.8 as the changelog says, and then enables logins as the rollout guide says.
+"""Upgrades an open cluster of the previous release node by node, and then enables logins as the rollout guide says.
 
 The applications run in a second network namespace, so they are another machine to the nodes. After each step, they must
 receive changes of a config and of a service, be able to read, publish and register, and have their instances listed.
@@ -99,8 +99,7 @@ def start_open_cluster(site: Site) -> None:
     cluster = site.cluster
     while len(cluster.nodes) < len(HOSTS):
         cluster.add_node()
-    for node in cluster.nodes:
-        del node.settings[AUTHENTICATION]
+    cluster.configure(**{AUTHENTICATION: "false"})
     cluster.start()
     cluster.wait_healthy()
     cluster.first.wait_features()

@@ -138,7 +138,7 @@ def arguments():
         "--upgrade-open",
         type=Path,
         metavar="BINARY",
-        help="instead of cases: applications keep working while an open cluster of this 0.8 binary is upgraded, "
+        help="instead of cases: applications keep working while an open cluster of this 0.9 binary is upgraded, "
         "and then requires logins",
     )
     options = parser.parse_args()
