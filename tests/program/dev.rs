@@ -114,6 +114,24 @@ fn administrator_in_a_dump_requires_no_login() {
 }
 
 #[test]
+fn accepts_the_host_names_of_development_machines_but_no_public_ones() {
+    let project = ProjectDir::new();
+    let mut server = spawn_dev_server(&mut project.rnacos_command("dev --free-ports --json"));
+    let address = read_server_address(&mut server);
+
+    for (host, status) in [
+        ("nacos", 200),
+        ("host.docker.internal", 200),
+        ("page.example.com", 403),
+    ] {
+        let request = support::http::request(address, "GET", "/nacos/v1/console/namespaces");
+        assert_eq!(request.host(host).send_blocking().status, status, "{host}");
+    }
+    drop(server.stdin.take());
+    assert!(project.wait_for_exit(server).status.success());
+}
+
+#[test]
 fn loads_a_dump_from_a_pipe() {
     let project = ProjectDir::new();
     let pipe = project.0.path().join("dump");

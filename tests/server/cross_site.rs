@@ -57,6 +57,25 @@ async fn cross_site_writes_are_rejected() {
 }
 
 #[tokio::test]
+async fn loopback_node_without_logins_or_proxies_rejects_public_host_names() {
+    let open = ("RNACOS_ENABLE_OPEN_API_AUTH", "false");
+    let rebound = "host: rebound.example:8848";
+    let server = TestServer::start_ready(&[open]).await;
+    assert_eq!(publish(&server, rebound).await, 403);
+    assert_eq!(publish(&server, "host: host.docker.internal:8848").await, 200);
+    server.close().await;
+
+    let proxied = TestServer::start_ready(&[open, ("RNACOS_TRUSTED_PROXIES", "127.0.0.1")]).await;
+    assert_eq!(publish(&proxied, rebound).await, 200);
+    proxied.close().await;
+
+    let protected = TestServer::start_ready(&[("RNACOS_ENABLE_OPEN_API_AUTH", "true")]).await;
+    let probe = protected.get("/nacos/v2/console/health/readiness");
+    probe.host("nacos.example:8848").await.assert_ok();
+    protected.close().await;
+}
+
+#[tokio::test]
 async fn public_host_names_must_be_allowed() {
     let server = TestServer::start_ready(&[
         OPEN_TO_OTHER_MACHINES,

@@ -27,7 +27,9 @@ use engine::settings::{self, Settings};
 use engine::terminal::{print, print_error};
 
 /// Defaults that differ from those of a normal server. Flags override them.
-const DEFAULTS: [(&str, &str); 5] = [
+const DEFAULTS: [(&str, &str); 6] = [
+    // A local node would reject the names under which containers reach this machine.
+    ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
     ("RNACOS_HTTP_ALLOWED_HOSTS", "localhost"),
     ("RNACOS_SDK_HOST", "127.0.0.1"),
     ("RNACOS_HTTP_CONSOLE_PORT", "0"),

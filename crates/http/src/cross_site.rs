@@ -10,7 +10,8 @@ use super::cookie::CONSOLE_HEADER;
 use super::reply::Reply;
 use super::request::Request;
 use super::routes::{Call, Policy, Route, RouteAccess, Verb};
-use rnacos_service::access::Identity;
+use rnacos_service::Services;
+use rnacos_service::access::{ApiArea, Identity};
 
 /// Host name suffixes that no public DNS server can resolve.
 const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test"];
@@ -21,7 +22,7 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let node = &call.services.node;
     let request = call.request;
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
-    let reason = if !node.trusted.hosts.is_empty() && !is_allowed_host(request, &node.trusted.hosts) {
+    let reason = if restricts_hosts(call.services) && !is_allowed_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
     } else if call.identity == Identity::Anonymous
         && is_write_route(call.route)
@@ -36,6 +37,15 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     Some(Box::new(
         call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, reason),
     ))
+}
+
+/// Loopback is the only protection of a node without logins, and DNS rebinding would bypass it. On a network address or
+/// behind a proxy, public host names are ordinary.
+fn restricts_hosts(services: &Services) -> bool {
+    let trusted = &services.node.trusted;
+    let areas = [ApiArea::Applications, ApiArea::Administration, ApiArea::Access];
+    let is_open = || areas.into_iter().any(|area| !services.access.requires_auth(area));
+    !trusted.hosts.is_empty() || (trusted.has_only_local_clients && is_open())
 }
 
 fn is_write_route(route: &Route) -> bool {

@@ -187,9 +187,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_HTTP_ALLOWED_HOSTS",
         "http-allowed-hosts",
         "LIST",
-        "all",
+        "all; none on loopback without logins or trusted proxies",
         "Domain names allowed in the `Host` header, to protect against DNS rebinding. IP addresses, names without a \
-         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. By default, `rnacos dev` allows no other names.",
+         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` need no entry. A local node accepts only the names of loopback, whatever this setting says.",
     ),
     define_setting(
         NETWORK_HELP_GROUP,

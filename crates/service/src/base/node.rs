@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use domain::model::{Subnet, address};
 use engine::clock;
 use engine::cluster::Identity;
-use engine::settings::{Exposure, Settings};
+use engine::settings::{Exposure, Network, Settings};
 
 /// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
@@ -52,8 +52,10 @@ pub struct TrustedSources {
     pub proxies: Vec<Subnet>,
     /// Origins of other sites whose pages may write, and read the registry protocols, without a login.
     pub origins: Vec<String>,
-    /// Domain names under which the HTTP server responds; empty for all.
+    /// Domain names under which the HTTP server responds; empty if the operator has listed none.
     pub hosts: Vec<String>,
+    /// Whether only programs on this machine send HTTP requests: all HTTP ports are on loopback, and no proxy is listed.
+    pub has_only_local_clients: bool,
     /// A path prefix under which the HTTP server responds, besides `/nacos`.
     pub context_path: Option<String>,
 }
@@ -111,6 +113,7 @@ impl ThisNode {
                 proxies: settings.network.trusted_proxies.clone(),
                 origins: settings.network.allowed_origins.clone(),
                 hosts: settings.network.allowed_hosts.clone(),
+                has_only_local_clients: has_only_local_clients(&settings.network),
                 context_path: settings.network.context_path.clone(),
             },
         }
@@ -186,4 +189,13 @@ impl ThisNode {
 
 fn host_from_address(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host)
+}
+
+fn has_only_local_clients(network: &Network) -> bool {
+    let console = network.console.map(|console| console.ip());
+    let is_loopback = console
+        .into_iter()
+        .chain([network.host])
+        .all(|ip| ip.to_canonical().is_loopback());
+    is_loopback && network.trusted_proxies.is_empty()
 }
