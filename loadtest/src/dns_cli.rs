@@ -114,6 +114,7 @@ async fn start_node(arguments: &DnsArguments, services: usize) -> anyhow::Result
         ports::free_port_pair()?,
     );
     node.set("RNACOS_DNS_PORT", dns_port);
+    node.set("RNACOS_DNS_NAMESPACES", "public");
     let server = node.start_serving().await?;
     let clients = dns::register_services(node.address(), services, arguments.instances).await?;
     let mut client = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;

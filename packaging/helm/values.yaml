@@ -103,7 +103,7 @@ serviceMonitor:
 # and client authentication.
 #   RNACOS_LOG_FORMAT: json
 #   RNACOS_LDAP_BIND_PASSWORD: { secretKeyRef: { name: ldap, key: password } }
-# With RNACOS_DNS_PORT, each pod answers DNS on its own address, and the Service gets that port too.
+# With RNACOS_DNS_PORT and RNACOS_DNS_NAMESPACES, each pod answers DNS on its own address, and the Service gets that port.
 env: {}
 
 # For files that settings name, such as RNACOS_LDAP_CA_FILE.

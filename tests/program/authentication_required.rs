@@ -1,7 +1,7 @@
 //! While client authentication is required, no port serves stored data without a login.
 //!
 //! Each test gives a node one history, for each way to require authentication. It then sends every HTTP route to the API
-//! port and the console port, every gRPC request, and a DNS query, all without credentials.
+//! port and the console port, and every gRPC request, all without credentials.
 
 mod anonymous;
 mod node_states;
@@ -10,10 +10,9 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
-use hickory_proto::op::ResponseCode;
 use tempfile::TempDir;
 
-use self::anonymous::{STORED_CONTENT, dns_response_code, open_grpc_requests, open_routes, route_responses};
+use self::anonymous::{STORED_CONTENT, open_grpc_requests, open_routes, route_responses};
 use domain::access::PasswordHash;
 use support::grpc_client::Client;
 use support::ports::next_free_port;
@@ -21,7 +20,7 @@ use support::process::{
     Node, RELEASED_FIXTURES_DIR, local_token, operator_command, run_and_capture_output, run_successfully,
     run_with_input, unpack_archive, write_file, write_settings,
 };
-use support::wait::{TEST_TIMEOUT, block_on, wait_until_blocking};
+use support::wait::{block_on, wait_until_blocking};
 
 const PASSWORD: &str = "correct-horse-9";
 const SAMPLES_ARCHIVE: &str = concat!(
@@ -44,21 +43,18 @@ struct Site {
     http: u16,
     console: u16,
     grpc: u16,
-    dns: u16,
 }
 
 impl Site {
     fn new(requirement: Requirement, more: &str) -> Site {
         let directory = TempDir::new().expect("a directory");
         let console = next_free_port();
-        let dns = next_free_port();
         let requiring = match requirement {
             Requirement::Setting => "RNACOS_ENABLE_OPEN_API_AUTH=true",
             Requirement::Switch => "",
             Requirement::NacosVariable => "RNACOS_NACOS_COMPAT=true\nRNACOS_REQUIRE_VOLUME=false",
         };
-        let settings =
-            format!("RNACOS_HTTP_CONSOLE_PORT={console}\nRNACOS_DNS_PORT={dns}\n{requiring}\n{more}\n");
+        let settings = format!("RNACOS_HTTP_CONSOLE_PORT={console}\n{requiring}\n{more}\n");
         let (http, grpc) = write_settings(directory.path(), &settings);
         Site {
             directory,
@@ -66,7 +62,6 @@ impl Site {
             http,
             console,
             grpc,
-            dns,
         }
     }
 
@@ -143,10 +138,6 @@ impl Site {
             open_grpc_requests(client, &[403]).await
         }));
         assert!(open.is_empty(), "{:?}: {open:#?}", self.requirement);
-        assert_eq!(
-            dns_response_code(self.dns, TEST_TIMEOUT),
-            Some(ResponseCode::Refused)
-        );
         assert_eq!(
             node.send_request_with_token(&token, "GET", config).body,
             STORED_CONTENT

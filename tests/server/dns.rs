@@ -15,6 +15,8 @@ use support::wait::{wait_until, with_timeout};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 
+const PUBLIC_NAMESPACE: (&str, &str) = ("RNACOS_DNS_NAMESPACES", "public");
+
 /// A DNS port on loopback.
 pub(crate) struct DnsPort {
     address: SocketAddr,
@@ -170,67 +172,31 @@ async fn dns_responses_track_registry() {
 }
 
 #[tokio::test]
-async fn only_listed_namespaces_are_served_with_auth() {
-    let (dir, port) = (
-        Arc::new(tempfile::tempdir().expect("a directory")),
-        DnsPort::find_free(),
-    );
-    let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
-    wait_until("a persistent instance", async || {
-        let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
-        server.post("/nacos/v1/ns/instance", form).await.status == 200
-    })
-    .await;
+async fn enabling_logins_does_not_end_lookups() {
+    let port = DnsPort::find_free();
+    let password = ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD);
+    let server = TestServer::start_ready(&[port.setting(), PUBLIC_NAMESPACE, password]).await;
+    let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
+    let admin = support::accounts::admin_token(&server).await;
+    server
+        .post("/nacos/v1/ns/instance", form)
+        .token(&admin)
+        .await
+        .assert_ok();
     port.wait_for_response_code("db.nacos.", ResponseCode::NoError)
         .await;
-    server.close().await;
 
-    let logins = ("RNACOS_ENABLE_OPEN_API_AUTH", "true");
-    let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting(), logins]).await;
-    for name in ["db.nacos.", "other.nacos."] {
-        assert_eq!(port.query_udp(name).await.response_code, ResponseCode::Refused);
-    }
+    let switch = server.put("/nacos/v3/console/rnacos/access/required?required=true");
+    switch.token(&admin).await.assert_ok();
+    assert_eq!(answer_addresses(&port.query_udp("db.nacos.").await), "10.0.0.1");
     server.close().await;
-
-    let server = TestServer::start_in_directory(
-        dir,
-        &[port.setting(), logins, ("RNACOS_DNS_NAMESPACES", "public")],
-    )
-    .await;
-    assert_eq!(
-        answer_addresses(
-            &port
-                .wait_for_response_code("db.nacos.", ResponseCode::NoError)
-                .await
-        ),
-        "10.0.0.1"
-    );
-    server.close().await;
-}
-
-#[tokio::test]
-async fn authentication_switch_is_refused_if_it_would_end_lookups() {
-    for (namespaces, status) in [("", 400), ("public", 200)] {
-        let port = DnsPort::find_free();
-        let settings = [
-            port.setting(),
-            ("RNACOS_DNS_NAMESPACES", namespaces),
-            ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
-        ];
-        let server = TestServer::start_ready(&settings).await;
-        let admin = support::accounts::admin_token(&server).await;
-        port.query_udp("db.nacos.").await;
-        let switch = server.put("/nacos/v3/console/rnacos/access/required?required=true");
-        assert_eq!(switch.token(&admin).await.status, status, "{namespaces:?}");
-        server.close().await;
-    }
 }
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
     let (unused_address, port) = (format!("127.0.0.1:{}", next_free_port()), DnsPort::find_free());
     let node = Node::with_empty_data_dir(2).with_join_address(unused_address);
-    let settings = [port.setting()];
+    let settings = [port.setting(), PUBLIC_NAMESPACE];
     let is_closed = async {
         wait_until("the node has begun to join", async || {
             node.data_dir().join("LOCK").exists()
@@ -248,7 +214,7 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
 #[tokio::test]
 async fn idle_connections_are_evicted_for_new_ones() {
     let port = DnsPort::find_free();
-    let server = TestServer::start_ready(&[port.setting()]).await;
+    let server = TestServer::start_ready(&[port.setting(), PUBLIC_NAMESPACE]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
         let mut stream = port.connect().await;
@@ -271,7 +237,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
 async fn resolver_gets_all_responses_under_overload() {
     const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
     let port = DnsPort::find_free();
-    let server = TestServer::start_ready(&[port.setting()]).await;
+    let server = TestServer::start_ready(&[port.setting(), PUBLIC_NAMESPACE]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
         loop {
@@ -303,7 +269,7 @@ async fn resolver_gets_all_responses_under_overload() {
 #[tokio::test]
 async fn ambiguous_name_gets_an_error() {
     let port = DnsPort::find_free();
-    let server = TestServer::start_ready(&[port.setting()]).await;
+    let server = TestServer::start_ready(&[port.setting(), PUBLIC_NAMESPACE]).await;
     register(&server, "serviceName=pay.shop&ip=10.0.0.1").await;
     port.wait_for_response_code("pay.shop.nacos.", ResponseCode::NoError)
         .await;
@@ -327,6 +293,7 @@ async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     let server = TestServer::start_ready(&[
         CONSOLE_AUTH_DISABLED,
         port.setting(),
+        PUBLIC_NAMESPACE,
         ("RNACOS_DNS_SUFFIX", "svc.example"),
     ])
     .await;

@@ -9,7 +9,7 @@ await new Promise(resolve => probe.listen(0, '127.0.0.1', resolve));
 const { port } = probe.address();
 await new Promise(resolve => probe.close(resolve));
 
-const at = setUp({ settings: { RNACOS_DNS_PORT: String(port) } });
+const at = setUp({ settings: { RNACOS_DNS_PORT: String(port), RNACOS_DNS_NAMESPACES: 'public' } });
 
 test('a service shows its DNS name, and the list marks those without one', async () => {
   for (const name of ['pay', 'Pay', 'providers:shop']) await at.server.register(name, '10.9.0.1');

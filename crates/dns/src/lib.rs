@@ -123,7 +123,7 @@ impl DnsResponder {
         scratch: &mut ResponseBuffers,
     ) -> DnsOutcome {
         let dns = self.services.naming.dns.as_ref();
-        let look_up = |name: &str| dns.map_or(Lookup::Unavailable, |dns| dns.look_up(name, requester));
+        let look_up = |name: &str| dns.map_or(Lookup::Unavailable, |dns| dns.look_up(name));
         self.zone.answer(message, requester, transport, scratch, look_up)
     }
 }

@@ -67,8 +67,6 @@ pub enum Lookup {
     /// This node cannot resolve the name, because it is starting or stopping. It sends no response: after `SERVFAIL`,
     /// CoreDNS and nginx do not try another node.
     Absent,
-    /// DNS is not enabled for any namespace.
-    Closed,
 }
 
 /// Buffers in which responses are built. They are reused, so that a typical response allocates nothing.
@@ -224,7 +222,6 @@ impl ResponseBuilder<'_> {
                     self.is_dropped = true;
                     return Outcome::Unavailable;
                 }
-                Lookup::Closed => return self.reply.write_error(ResponseCode::Refused),
             }
         }
         if self.reply.has_answers() {

@@ -1,15 +1,12 @@
 //! DNS service discovery for programs without an SDK. Decides whether this node may answer a query for a name.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::access::unauthorized_requests::UnauthorizedRequest;
-use super::access::{Access, AccessDenied, ApiArea};
 use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;
 use super::naming::ServiceRegistry;
-use domain::model::dns::{NAME_MAX, Namespaces};
-use domain::model::{NamespaceId, ServiceKey};
+use domain::model::ServiceKey;
+use domain::model::dns::NAME_MAX;
 use domain::naming::{DnsLookupResult, DnsNameError, Registry};
 use engine::discovery;
 use engine::dns_zone::Lookup;
@@ -27,9 +24,6 @@ pub struct DnsResolver {
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::DnsMetrics>,
-    /// The namespaces that are served over DNS, unless [`DnsResolver::serves_no_namespace`] is true.
-    namespaces: Namespaces,
-    access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
     readiness: Arc<Readiness>,
     stopping: Shutdown,
@@ -54,15 +48,11 @@ impl DnsResolver {
         shared: &SharedDependencies,
         settings: settings::Dns,
         counters: Arc<metrics::DnsMetrics>,
-        access: Arc<Access>,
         registry: Arc<ServiceRegistry>,
     ) -> DnsResolver {
-        let public = || Namespaces::Only(vec![NamespaceId::default()]);
         let dns = DnsResolver {
-            namespaces: settings.namespaces.clone().unwrap_or_else(public),
             settings,
             counters,
-            access,
             registry,
             readiness: Arc::clone(&shared.readiness),
             stopping: shared.stopping.clone(),
@@ -71,38 +61,9 @@ impl DnsResolver {
         dns
     }
 
-    /// True while no namespace is served. DNS has no authentication, so by default it must not expose data that
-    /// requires a login.
-    pub fn serves_no_namespace(&self) -> bool {
-        self.settings.namespaces.is_none() && self.access.requires_auth(ApiArea::Applications)
-    }
-
-    /// Lists a DNS client among those that client authentication would reject, which also blocks the switch.
-    fn record_if_closed_by_authentication(&self, requester: IpAddr) {
-        if self.settings.namespaces.is_some() || !self.access.is_recording_unauthorized_requests() {
-            return;
-        }
-        let request = UnauthorizedRequest {
-            from: requester.to_canonical(),
-            client: "DNS resolver",
-            application: "",
-            user: "",
-            operation: ("DNS", "lookup without RNACOS_DNS_NAMESPACES"),
-        };
-        let log = &self.access.unauthorized_requests;
-        log.record_served(&request, AccessDenied::NoUser);
-    }
-
     /// Resolves a DNS name, which must be in lower case and without the domain suffix.
-    pub fn look_up(&self, name: &str, requester: IpAddr) -> Lookup {
-        if !self.readiness.has_loaded_state() {
-            return Lookup::Absent;
-        }
-        self.record_if_closed_by_authentication(requester);
-        if self.serves_no_namespace() {
-            return Lookup::Closed;
-        }
-        if self.readiness.split.blocks_applications() {
+    pub fn look_up(&self, name: &str) -> Lookup {
+        if !self.readiness.has_loaded_state() || self.readiness.split.blocks_applications() {
             return Lookup::Absent;
         }
         // Check before and after the lookup: the registry may finish loading, or be reset, in between.
@@ -141,14 +102,6 @@ impl DnsResolver {
 
     /// Returns the DNS names of a service.
     pub fn dns_names(&self, service: &ServiceKey) -> ServiceDnsNames {
-        if self.serves_no_namespace() {
-            return ServiceDnsNames {
-                name: Err(DnsNameError::Namespace),
-                full_name: None,
-                shadowed_by: None,
-                case_conflicts: Vec::new(),
-            };
-        }
         let suffix = &self.settings.suffix;
         self.with_name_index(|registry| {
             let length_max = self.prefix_length_max();
@@ -169,8 +122,7 @@ impl DnsResolver {
     /// True if a service has no DNS name although its namespace is served.
     pub fn has_no_dns_name(&self, service: &ServiceKey) -> bool {
         let name = self.with_name_index(|registry| registry.dns_name(service, self.prefix_length_max()));
-        !self.serves_no_namespace()
-            && !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
+        !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
     }
 
     /// Maximum length of a DNS name without the domain suffix and its dot.
@@ -183,12 +135,8 @@ impl DnsResolver {
         let settings::Dns { address, suffix, .. } = &self.settings;
         let served = if !self.readiness.has_loaded_state() {
             "no namespace while this node is starting".to_owned()
-        } else if self.serves_no_namespace() {
-            "no namespace, because client authentication is required: list the namespaces in \
-                 RNACOS_DNS_NAMESPACES"
-                .to_owned()
         } else {
-            self.namespaces.to_string()
+            self.settings.namespaces.to_string()
         };
         format!("*.{suffix} at {address}, for {served}")
     }
@@ -196,7 +144,7 @@ impl DnsResolver {
     /// Builds the name index if needed: the registry has none at startup or after a reset.
     fn with_name_index<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
         self.registry.discovery.update_registry(|registry, _| {
-            registry.enable_dns_names(&self.namespaces);
+            registry.enable_dns_names(&self.settings.namespaces);
             read(registry)
         })
     }

@@ -108,7 +108,7 @@ pub(crate) fn build_services(
         migration,
         namespaces: Namespaces::new(&shared),
         naming: NamingServices {
-            dns: build_dns(from, &shared, &access, &registry),
+            dns: build_dns(from, &shared, &registry),
             health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probe_runner()),
             proxied: Arc::new(ProxiedClients::new(&shared, &registry)),
             early_closes: Arc::new(EarlyCloses::new(&shared, &registry)),
@@ -266,18 +266,11 @@ fn build_registry(from: &ServiceBuildContext<'_>, shared: &SharedDependencies) -
 fn build_dns(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
-    access: &Arc<Access>,
     registry: &Arc<ServiceRegistry>,
 ) -> Option<DnsResolver> {
     let settings = from.settings.dns.clone()?;
     let counters = from.ports.dns.as_ref()?.counters();
-    Some(DnsResolver::new(
-        shared,
-        settings,
-        counters,
-        Arc::clone(access),
-        Arc::clone(registry),
-    ))
+    Some(DnsResolver::new(shared, settings, counters, Arc::clone(registry)))
 }
 
 fn build_subscriber_service(

@@ -1,10 +1,7 @@
-//! A client without a login, which sends every HTTP route, every gRPC request and a DNS query.
+//! A client without a login, which sends every HTTP route and every gRPC request.
 
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::time::Duration;
+use std::net::SocketAddr;
 
-use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
-use hickory_proto::rr::RecordType;
 use proto::nacos::remote::ServerCheckRequest;
 use rnacos_http::route_table::ROUTES;
 use rnacos_http::routes::{Route, RouteAccess};
@@ -78,23 +75,4 @@ pub(super) async fn open_grpc_requests(mut client: Client, refusals: &[i32]) -> 
         }
     }
     open
-}
-
-/// `None` if the node does not respond in time.
-pub(super) fn dns_response_code(port: u16, timeout: Duration) -> Option<ResponseCode> {
-    let mut query = Message::new(7, MessageType::Query, OpCode::Query);
-    query.add_query(Query::query("s.g.nacos.".parse().expect("a name"), RecordType::A));
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a socket");
-    socket.set_read_timeout(Some(timeout)).expect("a timeout");
-    let packet = query.to_vec().expect("a query");
-    socket
-        .send_to(&packet, (Ipv4Addr::LOCALHOST, port))
-        .expect("it is sent");
-    let mut response = [0; 512];
-    let length = socket.recv(&mut response).ok()?;
-    Some(
-        Message::from_vec(&response[..length])
-            .expect("a message")
-            .response_code,
-    )
 }

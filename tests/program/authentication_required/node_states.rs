@@ -4,13 +4,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hickory_proto::op::ResponseCode;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use super::anonymous::{
-    STORED_CONTENT, dns_response_code, open_grpc_requests, open_routes, route_requests, route_responses,
-};
+use super::anonymous::{STORED_CONTENT, open_grpc_requests, open_routes, route_requests, route_responses};
 use super::{Requirement, Site};
 use support::grpc_client::Client;
 use support::http::{exchange_unless_closed, request};
@@ -103,8 +100,6 @@ impl Member {
             }
         }));
         assert!(open.is_empty(), "{open:#?}");
-        let dns = dns_response_code(site.dns, SILENCE);
-        assert!(matches!(dns, None | Some(ResponseCode::Refused)), "{dns:?}");
     }
 
     /// Checks a node that has not loaded the state: it also rejects the routes that need no login.
@@ -302,7 +297,5 @@ fn closed_while_stopping() {
         open.extend(open_routes(&responses, &[403, 503]));
         open
     });
-    let dns = dns_response_code(member.site.dns, Duration::from_millis(200));
-    assert!(matches!(dns, None | Some(ResponseCode::Refused)), "{dns:?}");
     assert!(open.is_empty(), "{open:#?}");
 }

@@ -35,6 +35,7 @@ async fn responses_and_parameters_match_document() {
         ("RNACOS_BACKUP_TOKEN", BACKUP_TOKEN),
         ("RNACOS_DNS_HOST", "127.0.0.1"),
         ("RNACOS_DNS_PORT", &dns_port.to_string()),
+        ("RNACOS_DNS_NAMESPACES", "public"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
         ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),

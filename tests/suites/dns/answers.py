@@ -133,18 +133,12 @@ def malformed_messages_are_dropped(world: World) -> None:
         equal(slow.recv(512), b"")
 
 
-def logins_close_the_zone(world: World) -> None:
+def logins_leave_the_zone_open(world: World) -> None:
     node = world.node(1, **ADMIN)
     node.register("orders", "10.0.1.1", ephemeral="false")
     equal(node.dig("orders.nacos").data, ["10.0.1.1"])
     node.request("PUT", "/v3/console/rnacos/access/required", required="true", force="true")
-    for name in ("orders.nacos", "other.nacos", "default_group.nacos"):
-        equal(node.dig(name).result, ("REFUSED", NOTHING))
-    assert "for no namespace, because client authentication is required" in node.cluster("status").out
-    node.kill()
-    node.settings["RNACOS_DNS_NAMESPACES"] = "public"
-    node.start()
-    wait("the named namespace", lambda: node.dig("orders.nacos").data == ["10.0.1.1"])
+    equal(node.dig("orders.nacos").data, ["10.0.1.1"])
 
 
 def copies_of_a_followed_registry(world: World) -> None:
@@ -163,6 +157,6 @@ CASES = [
     a_wide_service,
     large_answers_are_limited,
     malformed_messages_are_dropped,
-    logins_close_the_zone,
+    logins_leave_the_zone_open,
     copies_of_a_followed_registry,
 ]

@@ -122,7 +122,8 @@ class Node(testkit.Node):
 
     def __init__(self, world: World, number: int, settings: dict[str, str]) -> None:
         binary, host = Path(world.programs["rnacos"]), f"10.0.0.{number}"
-        settings = testkit.CLUSTER_TOKEN | {"RNACOS_DNS_HOST": host, "RNACOS_DNS_PORT": str(PORT)} | settings
+        dns = {"RNACOS_DNS_HOST": host, "RNACOS_DNS_PORT": str(PORT), "RNACOS_DNS_NAMESPACES": "public"}
+        settings = testkit.CLUSTER_TOKEN | dns | settings
         super().__init__(binary, world.folder / f"node{number}", number, host, 8848, **settings)
         world.case.callback(self.kill)
 

@@ -622,8 +622,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_DNS_NAMESPACES",
         "dns-namespaces",
         "LIST",
-        "public; none if client authentication is enabled",
-        "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
+        "none",
+        "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all. Required with a DNS port.",
     ),
     define_setting(
         DNS_HELP_GROUP,

@@ -14,9 +14,8 @@ const DNS_SUFFIX_LENGTH_MAX: usize = 100;
 pub struct Dns {
     /// Listen address, for UDP and TCP.
     pub address: SocketAddr,
-    /// The namespaces that the operator has configured. `None`: the default namespace, as long as applications need no
-    /// login.
-    pub namespaces: Option<Namespaces>,
+    /// The namespaces whose services have DNS names.
+    pub namespaces: Namespaces,
     /// TTL of responses, in seconds.
     pub ttl_s: u32,
     /// Name of the zone, in lower case and without leading or trailing dots.
@@ -55,9 +54,16 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
             "the DNS port must differ from the HTTP and gRPC ports",
         );
     }
+    if !sources.is_set("RNACOS_DNS_NAMESPACES") {
+        sources.report_error(
+            "RNACOS_DNS_NAMESPACES",
+            "DNS has no logins, so RNACOS_DNS_PORT needs the namespaces that anyone may look up: set this to a list, \
+             such as public",
+        );
+    }
     Some(Dns {
         address: SocketAddr::new(host, port),
-        namespaces,
+        namespaces: namespaces?,
         ttl_s: u32::try_from(ttl_s).unwrap_or(u32::MAX),
         suffix,
     })
@@ -92,12 +98,21 @@ fn parse_dns_suffix(text: &str) -> value_parsers::ParseResult<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::super::Settings;
     use super::*;
 
     fn dns_settings_with_value(name: &str, text: &str) -> Option<Dns> {
-        let settings = Settings::with(&[("RNACOS_DNS_PORT", "5353"), (name, text)]);
-        settings.ok()?.dns
+        let mut given = BTreeMap::from([("RNACOS_DNS_PORT", "5353"), ("RNACOS_DNS_NAMESPACES", "public")]);
+        given.insert(name, text);
+        Settings::with(&Vec::from_iter(given)).ok()?.dns
+    }
+
+    #[test]
+    fn dns_port_needs_namespaces() {
+        let errors = Settings::with(&[("RNACOS_DNS_PORT", "5353")]).unwrap_err();
+        assert!(errors.to_string().contains("RNACOS_DNS_NAMESPACES"), "{errors}");
     }
 
     #[test]
@@ -105,7 +120,7 @@ mod tests {
         assert_eq!(Settings::with(&[]).unwrap().dns, None);
         let expected = Dns {
             address: "127.0.0.1:5353".parse().unwrap(),
-            namespaces: None,
+            namespaces: Namespaces::Only(vec![NamespaceId::default()]),
             ttl_s: 5,
             suffix: "nacos".to_owned(),
         };
@@ -128,13 +143,13 @@ mod tests {
             dns_settings_with_value("RNACOS_DNS_NAMESPACES", "public, Dev")
                 .unwrap()
                 .namespaces,
-            Some(named)
+            named
         );
         assert_eq!(
             dns_settings_with_value("RNACOS_DNS_NAMESPACES", "*")
                 .unwrap()
                 .namespaces,
-            Some(Namespaces::All)
+            Namespaces::All
         );
         for (name, text) in [
             ("RNACOS_DNS_SUFFIX", "."),

@@ -33,8 +33,7 @@ impl AccessNotices {
         if settings.access.ai_is_public {
             openings.push(("RNACOS_AI_PUBLIC=true", "the public entries of the AI registry"));
         }
-        let dns = settings.dns.as_ref();
-        if dns.is_some_and(|dns| dns.namespaces.is_some()) {
+        if settings.dns.is_some() {
             openings.push(("RNACOS_DNS_NAMESPACES", "DNS lookups of instances"));
         }
         AccessNotices {
