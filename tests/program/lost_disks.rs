@@ -81,8 +81,29 @@ fn node_does_not_bootstrap_beside_its_backups() {
     )
     .expect("a backup");
     back_up_and_lose_disk(dir);
-    // The new cluster may have got its data after this backup.
-    assert!(fail(dir, "").contains("has backups"));
+}
+
+#[test]
+fn backup_of_an_empty_cluster_prevents_nothing_and_the_first_data_is_backed_up_at_once() {
+    let temporary = TempDir::new().expect("a directory");
+    let dir = temporary.path();
+    back_up_and_lose_disk(dir);
+
+    let node = Node::start_with_settings(dir, SCHEDULED).ready();
+    node.wait_for_log(0, "created backup");
+    assert_eq!(
+        node.send_request("POST", &format!("{CONFIG}&content=kept")).body,
+        "true"
+    );
+    wait_until_blocking("a backup has the config", || {
+        let is_backup = |path: &&PathBuf| path.extension().is_some_and(|extension| extension == "backup");
+        files(&dir.join("backups")).iter().filter(is_backup).count() == 3
+    });
+    lose_disk(node, dir);
+
+    let refusal = fail(dir, "");
+    let separate = refusal.find("its own RNACOS_BACKUP_DIR").expect(&refusal);
+    assert!(separate < refusal.find("rnacos restore").expect(&refusal));
 }
 
 #[test]
@@ -126,6 +147,12 @@ fn first_node_remembers_the_call_of_a_member_and_heeds_its_backups() {
     let token = "RNACOS_CLUSTER_TOKEN=correct-horse-battery\n";
     let (http, grpc) = write_settings(&first, token);
     let founder = Node::start(&first, "env", http).ready();
+    assert_eq!(
+        founder
+            .send_request("POST", &format!("{CONFIG}&content=kept"))
+            .body,
+        "true"
+    );
     let joining = format!("{token}{SCHEDULED}RNACOS_RAFT_NODE_ID=2\nRNACOS_RAFT_JOIN_ADDR=127.0.0.1:{grpc}");
     let member = Node::start_with_settings(&second, &joining);
     member.wait_for_log(0, "created backup");

@@ -60,6 +60,9 @@ pub struct Manifest {
     /// How far the timestamps of instance lists were ahead of the wall clock, in milliseconds. `None` before 0.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub list_clock_lead_ms: Option<u64>,
+    /// Whether the cluster had no data yet. Never true before 0.10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
 }
 
 impl Manifest {

@@ -143,6 +143,11 @@ impl Backups {
         is_confirmed && !self.readiness.split.blocks_applications()
     }
 
+    /// Whether the cluster has no data yet. A state that cannot be read may have some. Blocks on disk I/O.
+    pub fn is_state_empty(&self) -> bool {
+        self.state.is_empty().unwrap_or(false)
+    }
+
     /// Maximum size of a backup, in bytes.
     pub fn max_backup_bytes(&self) -> u64 {
         self.state.stored_bytes()
@@ -186,6 +191,8 @@ impl Backups {
                     term: point.id.term.0,
                     is_current,
                     list_clock_lead_ms,
+                    // This is read after the rows of the backup, so it covers them.
+                    is_empty: self.is_state_empty(),
                     with_users: scope.users,
                     with_secrets: match scope.has_secrets() {
                         true if omits_token_keys => None,

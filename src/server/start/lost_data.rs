@@ -1,10 +1,11 @@
 //! Keeps nodes that have lost their data from bootstrapping an empty cluster beside their backups.
 //!
 //! That cluster would have no configs, instances or users. While the server is down, applications keep what they have.
-//! Every backup counts, whatever it contains, because the cluster may have got its data afterwards.
+//! A backup counts unless it states that its cluster was empty. The schedule adds another one as soon as there is data.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
@@ -19,7 +20,7 @@ pub(crate) async fn may_have_backups(settings: &Storage) -> bool {
     let Some(plan) = settings.backups.clone() else {
         return false;
     };
-    let listed = run_blocking(move || backup_paths(&plan.dir)).await;
+    let listed = run_blocking(move || backups_with_data(&plan.dir)).await;
     !matches!(listed, Ok(Ok(paths)) if paths.is_empty())
 }
 
@@ -28,7 +29,7 @@ pub(crate) fn check_no_backups(settings: &Storage) -> anyhow::Result<()> {
     let Some(plan) = &settings.backups else {
         return Ok(());
     };
-    let paths = backup_paths(&plan.dir).with_context(|| {
+    let paths = backups_with_data(&plan.dir).with_context(|| {
         format!(
             "the data directory is empty, and {} cannot be checked for backups",
             plan.dir.display()
@@ -39,6 +40,7 @@ pub(crate) fn check_no_backups(settings: &Storage) -> anyhow::Result<()> {
     }
     anyhow::bail!(
         "the data directory {data} is empty, but this node has backups, so it does not bootstrap a new cluster. If \
+         they belong to another cluster, give this one its own RNACOS_BACKUP_DIR. If \
          other members still have the data, join them instead (docs/operations/cluster.md#replace-a-node). If the \
          data is lost, {advice} (docs/operations/restore.md). To start afresh, move the files *.backup into a \
          subdirectory of {dir}",
@@ -52,10 +54,18 @@ pub(crate) fn check_no_backups(settings: &Storage) -> anyhow::Result<()> {
 pub(crate) fn describe_backups_of_peers(addresses: &[String]) -> String {
     format!(
         "no new cluster is bootstrapped, because these nodes have lost their data and have backups, or cannot read \
-         RNACOS_BACKUP_DIR: {}. Restore a backup (docs/operations/restore.md). To start afresh, move their files \
+         RNACOS_BACKUP_DIR: {}. If the backups belong to another cluster, give this one its own RNACOS_BACKUP_DIR. \
+         Otherwise, restore a backup (docs/operations/restore.md). To start afresh, move their files \
          *.backup into a subdirectory",
         addresses.join(", ")
     )
+}
+
+/// An unreadable backup may have data.
+fn backups_with_data(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = backup_paths(dir)?;
+    paths.retain(|path| !Manifest::read(path).is_ok_and(|manifest| manifest.is_empty));
+    Ok(paths)
 }
 
 /// Only the operator knows which cluster is the real one. A restored copy, for example, writes new backups of old data.

@@ -4,6 +4,8 @@
 //! Several nodes and clusters may use the same directory. A file belongs to this node only if its name contains the
 //! node ID and its manifest the cluster ID. Backups are ordered by Raft log position, which a wrong clock cannot
 //! affect.
+//!
+//! An empty backup does not keep a node from creating a new cluster. So the next backup is due as soon as there is data.
 
 use std::fs;
 use std::io;
@@ -11,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::server::run_blocking;
 use crate::service::backup::Backups;
 use crate::service::base::wall_clock::WallClock;
 use domain::model::format_date_time;
@@ -36,9 +39,11 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let of_node = Arc::clone(&backups);
     let dir = plan.dir.clone();
-    if let Err(error) = crate::server::run_blocking(move || resume_schedule(&of_node, &dir)).await {
+    let resumed = run_blocking(move || resume_schedule(&of_node, &dir)).await;
+    let mut is_newest_empty = resumed.unwrap_or_else(|error| {
         tracing::warn!(%error, "failed to list existing backups");
-    }
+        false
+    });
     let mut last = clock::now();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
@@ -53,6 +58,8 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
                 "the timestamp of the last backup is in the future, so the clock is or was wrong; creating a backup \
                  now"
             );
+        } else if is_newest_empty && has_data(&backups).await {
+            tracing::debug!("the cluster has got its first data; creating a backup now");
         } else if age_ms.is_none_or(|age_ms| age_ms < every_ms) && last.elapsed() < plan.every {
             // No backup is due. The monotonic clock is checked too, so that backups continue while the wall clock is
             // wrong.
@@ -60,22 +67,29 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
         }
         let started = clock::now();
         let created = create_current_backup(&backups, &plan).await;
-        backups.record_result(created.clone());
         match created {
-            Ok((_, bytes)) => {
+            Ok((manifest, bytes)) => {
+                backups.record_result(Ok((manifest.made_ms, bytes)));
+                is_newest_empty = manifest.is_empty;
                 last = started;
                 tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
             }
             Err(error) => {
                 tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");
+                backups.record_result(Err(error));
                 tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
 }
 
+async fn has_data(backups: &Arc<Backups>) -> bool {
+    let backups = Arc::clone(backups);
+    !matches!(run_blocking(move || backups.is_state_empty()).await, Ok(true))
+}
+
 /// Fails on a node that may lack data, because its backup would displace a better one.
-async fn create_current_backup(backups: &Arc<Backups>, plan: &Plan) -> Result<(i64, u64), String> {
+async fn create_current_backup(backups: &Arc<Backups>, plan: &Plan) -> Result<(Manifest, u64), String> {
     if !backups.has_node_been_ready() {
         return Err("this node is not ready".to_owned());
     }
@@ -88,12 +102,15 @@ async fn create_current_backup(backups: &Arc<Backups>, plan: &Plan) -> Result<(i
     created.unwrap_or_else(|error| Err(error.to_string()))
 }
 
-/// Continues the schedule from the newest backup of this node. Versions before 0.8 also created stale ones.
-fn resume_schedule(backups: &Backups, dir: &Path) {
+/// Continues the schedule from the newest backup of this node, and returns whether that backup is empty. Versions before
+/// 0.8 also created stale ones.
+fn resume_schedule(backups: &Backups, dir: &Path) -> bool {
     let files = list_backups(backups, dir);
-    if let Some(newest) = files.iter().rfind(|file| file.manifest.is_current) {
-        backups.record_result(Ok((newest.manifest.made_ms, newest.bytes)));
-    }
+    let Some(newest) = files.iter().rfind(|file| file.manifest.is_current) else {
+        return false;
+    };
+    backups.record_result(Ok((newest.manifest.made_ms, newest.bytes)));
+    newest.manifest.is_empty
 }
 
 /// A backup file in the directory.
@@ -174,8 +191,8 @@ fn unused_backup_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
     path
 }
 
-/// Creates a backup. Returns its start time and its size in bytes.
-fn create_backup(backups: &Backups, plan: &Plan) -> Result<(i64, u64), String> {
+/// Creates a backup. Returns its manifest and its size in bytes.
+fn create_backup(backups: &Backups, plan: &Plan) -> Result<(Manifest, u64), String> {
     let node = backups.node_id();
     let at = |path: &Path| {
         let path = path.display().to_string();
@@ -212,5 +229,5 @@ fn create_backup(backups: &Backups, plan: &Plan) -> Result<(i64, u64), String> {
     for old in older.iter().take((older.len() + 1).saturating_sub(plan.keep)) {
         fs::remove_file(&old.path).map_err(at(&old.path))?;
     }
-    Ok((manifest.made_ms, bytes))
+    Ok((manifest, bytes))
 }

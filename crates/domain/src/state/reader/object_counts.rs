@@ -22,6 +22,35 @@ impl Reader {
             .collect()
     }
 
+    /// Whether the state has only what a new cluster stores for itself.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn is_empty(&self) -> Result<bool, ReadError> {
+        use StoredKind as K;
+        let view = self.tables()?;
+        for kind in K::ALL {
+            // Changes of switches and login settings leave an audit row.
+            if matches!(
+                kind,
+                K::Membership | K::Session | K::SigningSecret | K::Switch | K::LoginSetting
+            ) {
+                continue;
+            }
+            let (tables, prefix) = match kind.storage_location() {
+                StorageLocation::Tables(tables) => (tables, ""),
+                StorageLocation::Prefix(tables, prefix) => (tables, prefix),
+                StorageLocation::Groups(_) => continue,
+            };
+            for &table in tables {
+                if view.scan(table, prefix.as_bytes()).next().transpose()?.is_some() {
+                    return Ok(false);
+                }
+            }
+        }
+        self.check_not_reloading(true)
+    }
+
     fn count_objects(&self, kind: StoredKind, namespace: &NamespaceId) -> Result<usize, ReadError> {
         use StoredKind as K;
         let id = namespace.as_str();
