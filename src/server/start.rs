@@ -14,6 +14,7 @@ pub(super) mod observers;
 pub(super) mod ports;
 pub(super) mod stored_state;
 pub(super) mod systemd_notify;
+mod token_secrets;
 pub(super) mod tuning;
 mod welcome;
 pub(super) mod wiring;

@@ -5,6 +5,7 @@ mod leaks;
 mod literal_references;
 mod rotations;
 mod test_server;
+mod token_key;
 
 use std::fs;
 

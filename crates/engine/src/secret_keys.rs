@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use encoding_rs::UTF_8;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use ring::hmac;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
@@ -22,7 +23,15 @@ const FILE_BYTES_MAX: usize = 64 << 10;
 
 /// The encryption keys of a node, in the order of the key file. It is empty without a key file.
 #[derive(Debug, Default)]
-pub struct KeyRing(Vec<(KeyFingerprint, LessSafeKey)>);
+pub struct KeyRing(Vec<Key>);
+
+#[derive(Debug)]
+struct Key {
+    fingerprint: KeyFingerprint,
+    cipher: LessSafeKey,
+    /// Derives the secrets that sign login tokens.
+    derivation: hmac::Key,
+}
 
 /// Reason why a key file cannot be used. The messages never quote the file.
 #[derive(Debug, thiserror::Error)]
@@ -110,7 +119,7 @@ impl KeyRing {
 
     /// The fingerprints of the encryption keys, in the order of the file.
     pub fn fingerprints(&self) -> Vec<KeyFingerprint> {
-        self.0.iter().map(|(fingerprint, _)| *fingerprint).collect()
+        self.0.iter().map(|key| key.fingerprint).collect()
     }
 
     /// Whether the node has no encryption key.
@@ -126,8 +135,16 @@ impl KeyRing {
     fn key(&self, fingerprint: KeyFingerprint) -> Option<&LessSafeKey> {
         self.0
             .iter()
-            .find(|(own, _)| *own == fingerprint)
-            .map(|(_, key)| key)
+            .find(|key| key.fingerprint == fingerprint)
+            .map(|key| &key.cipher)
+    }
+
+    /// The token signing secret that each key derives from a salt, in base64. That of the last key in the file comes
+    /// first.
+    pub fn derive_token_secrets(&self, salt: &str) -> impl Iterator<Item = String> {
+        let message = format!("rnacos token signing secret {salt}");
+        let keys = self.0.iter().rev();
+        keys.map(move |key| STANDARD.encode(hmac::sign(&key.derivation, message.as_bytes())))
     }
 
     /// Encrypts a value of a secret. `None` if this node does not have the encryption key.
@@ -163,10 +180,13 @@ impl KeyRing {
     }
 }
 
-fn parse_key(line: &str) -> Option<(KeyFingerprint, LessSafeKey)> {
+fn parse_key(line: &str) -> Option<Key> {
     let bytes = Zeroizing::new(STANDARD.decode(line).ok()?);
-    let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &bytes).ok()?);
-    Some((KeyFingerprint(*Sha256::digest(&*bytes).first_chunk()?), key))
+    Some(Key {
+        fingerprint: KeyFingerprint(*Sha256::digest(&*bytes).first_chunk()?),
+        cipher: LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &bytes).ok()?),
+        derivation: hmac::Key::new(hmac::HMAC_SHA256, &bytes),
+    })
 }
 
 #[cfg(test)]

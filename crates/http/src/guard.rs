@@ -240,11 +240,8 @@ async fn authenticate_and_authorize(
     }
     // Report a missing administrator, because no user can log in before one exists. Applications get the usual Nacos
     // error messages instead.
-    let is_early = denied == AccessDenied::NoUser
-        && area != ApiArea::Applications
-        && !access.user_directory().has_administrator();
-    let denied = if is_early {
-        AccessDenied::NoAdministrator
+    let denied = if denied == AccessDenied::NoUser && area != ApiArea::Applications {
+        access.missing_administrator_error().unwrap_or(denied)
     } else {
         denied
     };

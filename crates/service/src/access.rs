@@ -59,7 +59,9 @@ use domain::access::{
 };
 use domain::state::Reader;
 use engine::clock;
+use engine::secret_keys::KeyRing;
 use engine::settings::{self, AuthMode, Exposure};
+use engine::tls::Reloadable;
 use login_history::LoginHistory;
 use login_limiter::LoginFailureLimiter;
 use password_verification::PasswordVerifier;
@@ -134,6 +136,7 @@ impl Access {
         shared: &SharedDependencies,
         settings: settings::Access,
         external_auth: external_accounts::ExternalAuthenticator,
+        key_file: Arc<Reloadable<KeyRing>>,
     ) -> Access {
         Access {
             accounts: Accounts::new(shared, &settings),
@@ -141,7 +144,7 @@ impl Access {
             state: Arc::clone(&shared.state),
             readiness: Arc::clone(&shared.readiness),
             read_index: ReadIndexBatcher::default(),
-            tokens: TokenCache::new(Arc::clone(&shared.clock)),
+            tokens: TokenCache::new(Arc::clone(&shared.clock), key_file),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),
@@ -253,7 +256,27 @@ impl Access {
 
     /// True while a console must ask the user to create the first administrator.
     pub fn needs_first_administrator(&self) -> bool {
-        self.requires_auth(ApiArea::Access) && !self.state.access_directory().has_administrator()
+        self.requires_auth(ApiArea::Access)
+            && self.missing_administrator_error() == Some(AccessDenied::NoAdministrator)
+    }
+
+    /// Why no user can log in, if the cluster has no administrator. One that the settings name is about to be created.
+    pub fn missing_administrator_error(&self) -> Option<AccessDenied> {
+        if self.state.borrow_access_directory().has_administrator() {
+            None
+        } else if self.settings.first_administrator.is_some() {
+            Some(AccessDenied::Starting)
+        } else {
+            Some(AccessDenied::NoAdministrator)
+        }
+    }
+
+    /// Whether this node must wait for the administrator that its settings name, or for the secret that signs tokens.
+    pub(crate) fn is_preparing_logins(&self) -> bool {
+        match self.missing_administrator_error() {
+            Some(denied) => denied == AccessDenied::Starting,
+            None => self.current_token_keys().is_none(),
+        }
     }
 
     /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
@@ -445,11 +468,9 @@ impl Access {
 
     /// The error for an unauthenticated client.
     fn unauthenticated_error(&self) -> AccessDenied {
-        let is_awaited = self.settings.first_administrator.is_some();
-        if is_awaited && !self.state.borrow_access_directory().has_administrator() {
-            AccessDenied::Starting
-        } else {
-            AccessDenied::NoUser
+        match self.missing_administrator_error() {
+            Some(AccessDenied::Starting) => AccessDenied::Starting,
+            _ => AccessDenied::NoUser,
         }
     }
 

@@ -722,6 +722,10 @@ pub struct TokenSecrets {
     /// Time until which the previous secrets are accepted, in seconds since the epoch.
     #[prost(uint64, tag = "4")]
     pub until_s: u64,
+    /// The salt from which `made` is derived; empty if it is not derived. If present, `made` replaces the secret of the
+    /// cluster even if nothing else changes. From feature level 10 on.
+    #[prost(string, optional, tag = "5")]
+    pub salt: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// A token for scripts and tools.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -437,6 +437,9 @@ pub struct TokenSecretsRow {
     /// Secrets that no longer sign.
     #[prost(message, repeated, tag = "4")]
     pub former: ::prost::alloc::vec::Vec<FormerSecret>,
+    /// The salt from which the generated secret is derived; empty if that secret is random. Level 10.
+    #[prost(string, tag = "5")]
+    pub salt: ::prost::alloc::string::String,
 }
 /// A secret that no longer signs tokens.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -447,6 +450,9 @@ pub struct FormerSecret {
     /// Time until which tokens with this secret are accepted, s since the epoch.
     #[prost(uint64, tag = "2")]
     pub until_s: u64,
+    /// The salt from which the secret is derived. A backup omits such a secret. Level 10.
+    #[prost(string, tag = "3")]
+    pub salt: ::prost::alloc::string::String,
 }
 /// A token for scripts and tools; its name is the key. Level 2.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

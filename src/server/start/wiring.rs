@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use super::observers::Observers;
 use super::ports::Ports;
+use super::token_secrets::TokenSecretKeeper;
 use super::{access, capacity, stored_state};
 use crate::server::Tuning;
 use crate::server::membership::cluster_mismatch;
@@ -81,7 +82,8 @@ pub(crate) fn build_services(
         settings, observers, ..
     } = from;
     let shared = build_shared_dependencies(from);
-    let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
+    let key_file = Arc::clone(&from.ports.secret_keys);
+    let access = Arc::new(Access::new(&shared, settings.access.clone(), company, key_file));
     let clients = Arc::new(Clients::new(&shared));
     let registry = build_registry(from, &shared);
     let (configs, proposals) = build_configs(from, &shared, &access);
@@ -364,12 +366,18 @@ pub(crate) async fn start_service_tasks(
     start_secret_tasks(services, from, tasks);
     tasks.spawn(access::prepare_access_control(
         from.handle.clone(),
-        Arc::clone(from.reader),
         Arc::clone(&services.access),
         Arc::clone(&services.node),
-        settings.access.clone(),
-        Arc::clone(services.cluster.clock()),
     ));
+    let token_secrets = TokenSecretKeeper {
+        handle: from.handle.clone(),
+        reader: Arc::clone(from.reader),
+        node: Arc::clone(&services.node),
+        settings: settings.access.clone(),
+        key_file: Arc::clone(&from.ports.secret_keys),
+        wall_clock: Arc::clone(services.cluster.clock()),
+    };
+    tasks.spawn(token_secrets.run());
     stopping.spawn_until_shutdown(local_commands::serve(
         Arc::clone(&services.access),
         settings.storage.dir.clone(),

@@ -169,18 +169,8 @@ async fn correct_guess_gets_same_response_as_wrong_guess() {
 fn backup_has_no_token_key_if_one_is_configured() {
     let token_key = STANDARD.encode("a token key of more than thirty-two bytes");
     let setting = format!("RNACOS_TOKEN_SECRET_KEY={token_key}\n");
-    assert!(
-        Site::start("")
-            .admin("secret ls -n prod", "")
-            .contains("RNACOS_TOKEN_SECRET_KEY")
-    );
     let site = Site::start(&setting);
     let app = site.create_application_user();
-    assert!(
-        !site
-            .admin("secret ls -n prod", "")
-            .contains("RNACOS_TOKEN_SECRET_KEY")
-    );
     site.admin("backup backup", "");
     for row in BackupFile::open(site.path("backup")).unwrap().rows().unwrap() {
         let (table, key, _) = row.unwrap();

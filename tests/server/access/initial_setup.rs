@@ -5,6 +5,7 @@ use rnacos_http::routes::{Route, RouteAccess};
 
 use support::accounts::PASSWORD;
 use support::cluster::Node;
+use support::wait::wait_until;
 
 fn is_admin_route(route: &Route) -> bool {
     let by_class = matches!(
@@ -17,20 +18,31 @@ fn is_admin_route(route: &Route) -> bool {
     by_class || route.access != RouteAccess::Open && route.path.starts_with("/v3/admin/")
 }
 
-/// Only a leader creates the administrator. This one has no password, so its follower stays in a state that normally
-/// lasts only for the first second.
+/// Without a majority, a node stays in a state that normally lasts only for the first second.
 #[tokio::test(flavor = "multi_thread")]
-async fn configured_password_protects_admin_routes_from_first_request() {
-    let leader = Node::with_empty_data_dir(1)
-        .try_start_with(&[])
-        .await
-        .expect("a cluster");
+async fn node_with_a_configured_password_decides_nothing_until_the_administrator_exists() {
+    let first = Node::with_empty_data_dir(1);
+    let founder = first.try_start().await.expect("a cluster");
+    let second = Node::joining(2, &founder);
+    let member = second.try_start().await.expect("it joins");
+    member
+        .wait_for_status("both nodes vote", |status| {
+            status.raft.configuration.is_voter(raft::NodeId(2))
+        })
+        .await;
+    member.stop().await;
+    founder.stop().await;
+
     let settings = [("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)];
-    let server = Node::joining(2, &leader)
-        .try_start_with(&settings)
-        .await
-        .expect("it joins");
-    server.wait_until_ready().await;
+    let server = second.try_start_with(&settings).await.expect("it starts");
+    wait_until("the node serves its own data", async || {
+        server
+            .get("/nacos/v3/admin/core/namespace/list")
+            .await
+            .body
+            .contains("users are not loaded yet")
+    })
+    .await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_admin_route(route)) {
@@ -45,11 +57,25 @@ async fn configured_password_protects_admin_routes_from_first_request() {
         }
     }
     assert!(open.is_empty(), "{open:#?}");
-    // Applications continue to work without credentials.
-    let config = server
-        .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
-        .await;
-    assert_eq!(config.body, "true");
+    let credentials = format!("username=nacos&password={PASSWORD}");
+    let login = server.post("/nacos/v1/auth/login", &credentials).await;
+    assert_eq!(login.status, 503, "{login:?}");
+    let namespaces = "/nacos/v3/console/core/namespace/list";
+    assert_eq!(server.get(namespaces).token("AUTH_DISABLED").await.status, 503);
+
+    // The other node has no password, and may become the leader.
+    let founder = first.try_start().await.expect("it starts");
+    server.wait_until_ready().await;
+    let state = server.server().replicated_state().expect("it runs");
+    assert!(state.access_directory().has_administrator());
+    drop(state);
+    let login = server
+        .post("/nacos/v1/auth/login", &credentials)
+        .await
+        .assert_ok()
+        .json();
+    let token = login["accessToken"].as_str().expect("a token");
+    server.get(namespaces).token(token).await.assert_ok();
     server.stop().await;
-    leader.stop().await;
+    founder.stop().await;
 }

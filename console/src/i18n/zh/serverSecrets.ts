@@ -44,8 +44,8 @@ export const secretMessages: Record<string, string> = {
     '修改凭据或添加对它的引用需要登录，并拥有该凭据的写权限',
   'clients cannot be asked for their cached configs in a namespace with secrets':
     '在有凭据的命名空间中，不能查询客户端缓存的配置',
-  'login tokens are signed with a key that backups contain, so a backup gives access to the values; set RNACOS_TOKEN_SECRET_KEY on all nodes':
-    '备份中包含登录令牌的签名密钥，持有备份即可获取凭据的值；请在所有节点上设置 RNACOS_TOKEN_SECRET_KEY',
+  'login tokens are signed with a key that backups contain, so a backup gives access to the values; give all nodes the key file, and finish the upgrade to feature level 10':
+    '备份中包含登录令牌的签名密钥，持有备份即可获取凭据的值；请为所有节点配置主密钥文件，并完成到功能级别 10 的升级',
   'node {} has no key for secrets. Create one as the user that runs the server, copy it to all nodes, and restart each node with the setting:{}':
     '节点 {1} 没有主密钥。请以运行服务器的用户身份创建一个，复制到所有节点，并在设置该参数后逐个重启节点：{2}',
   'node {} did not respond, so it is unknown whether it has the key': '节点 {1} 未响应，无法确认它是否有该主密钥',

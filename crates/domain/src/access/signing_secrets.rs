@@ -10,6 +10,15 @@
 //! | The setting is removed again. | Its secret is accepted for a grace period. |
 //! | The setting has a new secret, followed by the old one. | Both are accepted. |
 //! | The setting has a new secret, without the old one. | The operator wants to revoke the old tokens: no other secret stays valid. |
+//! | The leader has a new key in its key file. | The cluster secret is replaced by one that is derived from that key, and accepted for a grace period. |
+//!
+//! # Derived secrets
+//! Anyone who has the signing secret can log in as an application, and request the values of the secrets in configs. So
+//! with a key file, the cluster secret is derived from one of its keys and a *salt*, and a backup has only the salt.
+//! The state has both, so that a node without that key verifies tokens too.
+//!
+//! The salt is the last secret that was not derived, and stays the same for a new key. A cluster that is restored from an
+//! older backup can therefore derive the secrets that were introduced after that backup.
 
 use std::sync::Arc;
 
@@ -34,13 +43,17 @@ pub struct TokenSecrets {
     pub configured: Vec<Arc<str>>,
     /// Secrets that no longer sign tokens, newest last.
     pub former: Vec<RetiredSecret>,
+    /// The salt from which the cluster-generated secret is derived; empty if that secret is random.
+    pub salt: Arc<str>,
 }
 
 /// A secret that no longer signs tokens.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RetiredSecret {
-    /// The base64-encoded secret.
+    /// The base64-encoded secret; empty if it is derived, and was restored from a backup.
     pub secret: Arc<str>,
+    /// The salt from which the secret is derived; empty if the secret is not derived.
+    pub salt: Arc<str>,
     /// Time until which tokens signed with this secret are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
@@ -53,6 +66,9 @@ pub struct SigningSecretsChange {
     pub cluster: Box<str>,
     /// A newly generated signing secret for the cluster.
     pub generated: Box<str>,
+    /// The salt from which `generated` is derived; empty if it is not derived. With any value, `generated` replaces the
+    /// cluster secret even if nothing else changes. Needs feature level 10.
+    pub salt: Option<Box<str>>,
     /// Signing secrets configured in the settings of the proposing node.
     pub configured: Vec<Box<str>>,
     /// Time until which the previous signing secrets are accepted, as Unix time in seconds.
@@ -76,7 +92,7 @@ impl TokenSecrets {
     }
 
     /// Returns the signing secrets after applying a change from the log entry with this index. `created` is the current
-    /// cluster-generated secret; it is set only if the change replaces that secret.
+    /// cluster-generated secret; it is set only if the change replaces that secret. The salt stays the same.
     pub(super) fn with_change_applied(
         &self,
         change: &SigningSecretsChange,
@@ -96,15 +112,21 @@ impl TokenSecrets {
         let mut former = Vec::new();
         if !ends_all {
             former.extend(self.former.iter().map(|former| RetiredSecret {
-                secret: Arc::clone(&former.secret),
                 until_s: if is_other_cluster {
                     change.until_s
                 } else {
                     former.until_s
                 },
+                ..former.clone()
             }));
-            former.extend(self.configured.iter().chain(created).map(|secret| RetiredSecret {
+            former.extend(self.configured.iter().map(|secret| RetiredSecret {
                 secret: Arc::clone(secret),
+                salt: Arc::default(),
+                until_s: change.until_s,
+            }));
+            former.extend(created.map(|secret| RetiredSecret {
+                secret: Arc::clone(secret),
+                salt: Arc::clone(&self.salt),
                 until_s: change.until_s,
             }));
             former.retain(|former| !configured.contains(&former.secret));
@@ -116,7 +138,30 @@ impl TokenSecrets {
             since: if is_other_cluster { index } else { self.since },
             configured,
             former,
+            salt: Arc::clone(&self.salt),
         }
+    }
+
+    /// Whether the cluster-generated secret is derived from a key of the key file.
+    pub fn is_derived(&self) -> bool {
+        !self.salt.is_empty()
+    }
+
+    /// Returns what a backup contains: of each derived secret, only the salt. The restored cluster needs a secret of
+    /// its own, so a derived cluster secret is among the retired ones.
+    pub(crate) fn without_derived_secrets(&self) -> TokenSecrets {
+        let mut left = self.clone();
+        for former in left.former.iter_mut().filter(|former| !former.salt.is_empty()) {
+            former.secret = Arc::default();
+        }
+        if self.is_derived() {
+            left.former.push(RetiredSecret {
+                secret: Arc::default(),
+                salt: std::mem::take(&mut left.salt),
+                until_s: u64::MAX,
+            });
+        }
+        left
     }
 
     /// Returns a copy without the retired signing secrets that have expired.
@@ -168,6 +213,7 @@ mod tests {
         let change = SigningSecretsChange {
             cluster: cluster.into(),
             generated: "new".into(),
+            salt: None,
             configured: set.iter().map(|secret| (*secret).into()).collect(),
             until_s: GRACE_PERIOD_END_S,
         };

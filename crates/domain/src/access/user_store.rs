@@ -411,14 +411,19 @@ impl Directory {
     }
 
     fn change_secrets(&self, change: &SigningSecretsChange, index: u64) -> Vec<DirectoryChange> {
-        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
+        let is_forced = change.salt.is_some() && self.has_administrator();
+        let is_up_to_date = self.secrets.is_up_to_date(&change.cluster, &change.configured);
+        if self.secret.is_some() && is_up_to_date && !is_forced {
             return Vec::new();
         }
         // Keep the signing secret until an administrator exists: no tokens have been issued yet, and the setup code in
         // the server log is derived from the secret.
-        let is_replaced = self.initialized || self.secret.is_none();
+        let is_replaced = self.initialized || self.secret.is_none() || is_forced;
         let before = self.secret.as_ref().filter(|_| is_replaced);
-        let after = self.secrets.with_change_applied(change, before, index);
+        let mut after = self.secrets.with_change_applied(change, before, index);
+        if is_replaced {
+            after.salt = change.salt.as_deref().unwrap_or_default().into();
+        }
         let mut changes = vec![DirectoryChange::Secrets(Arc::new(after))];
         if is_replaced {
             changes.push(DirectoryChange::Secret(change.generated.as_ref().into()));

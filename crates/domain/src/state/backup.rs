@@ -5,7 +5,8 @@
 //!
 //! Since feature level 3, a backup contains the secrets that sign login tokens, because applications keep their tokens
 //! for hours ([`crate::access::TokenSecrets`]). A cluster below that level cannot distinguish tokens issued before a
-//! restore from its own, so a password change would not revoke them.
+//! restore from its own, so a password change would not revoke them. Of a secret that is derived from the key file, a
+//! backup has only the salt.
 
 use std::io;
 
@@ -17,7 +18,7 @@ use storage::backup::Row;
 use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
 use super::row_codec::{self, RowError, access, audit, follow, naming, proposal};
-use crate::access::DirectoryChange;
+use crate::access::{DirectoryChange, TokenSecrets};
 use crate::config::{ConfigHistoryRow, EntryWithAuthor, GrayVersion};
 use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
@@ -107,22 +108,29 @@ impl Reader {
             .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), row_codec::read_feature_level);
         let level = level.map_err(io::Error::other)?;
+        let secrets = view
+            .get(access::AUTH_SETTINGS, access::ADDITIONAL_SECRETS_KEY.as_bytes())
+            .map_err(io::Error::other)?;
+        let secrets = secrets.map_or_else(|| Ok(TokenSecrets::default()), access::read_token_secrets);
+        let secrets = secrets.map_err(io::Error::other)?;
+        let included_secrets = (!omits_token_keys).then_some(&secrets);
         storage::backup::write(
             out,
             &manifest(view.applied_position(), level),
             &view,
             &configuration,
             |table, key, value| {
-                row_for_backup(scope, omits_token_keys, table, key, value).map_err(io::Error::other)
+                row_for_backup(scope, included_secrets, table, key, value).map_err(io::Error::other)
             },
         )
     }
 }
 
-/// Returns the row as it appears in a backup; `None` if it is omitted.
+/// Returns the row as it appears in a backup; `None` if it is omitted. `token_secrets` are those of the state, if the
+/// backup includes them.
 fn row_for_backup(
     scope: BackupScope,
-    omits_token_keys: bool,
+    token_secrets: Option<&TokenSecrets>,
     table: Table,
     key: &[u8],
     row: Bytes,
@@ -133,14 +141,24 @@ fn row_for_backup(
         BackupInclusion::WithUsers => scope.users,
         BackupInclusion::None => false,
     };
-    if !is_included || (kind == StoredKind::SigningSecret && omits_token_keys) {
+    if !is_included {
         return Ok(None);
     }
-    if scope.has_secrets() {
-        Ok(Some(row))
-    } else {
-        without_secret(kind, table, row)
+    if !scope.has_secrets() {
+        return without_secret(kind, table, row);
     }
+    if kind == StoredKind::SigningSecret {
+        return Ok(token_secrets.and_then(|secrets| without_derived_secrets(secrets, key, row)));
+    }
+    Ok(Some(row))
+}
+
+/// Returns a row with token signing secrets as it appears in a backup; `None` if it is omitted.
+fn without_derived_secrets(secrets: &TokenSecrets, key: &[u8], row: Bytes) -> Option<Bytes> {
+    if key == access::CLUSTER_SECRET_KEY.as_bytes() {
+        return (!secrets.is_derived()).then_some(row);
+    }
+    Some(access::encode_token_secrets(&secrets.without_derived_secrets()))
 }
 
 /// Returns the object kind of a row. An unknown kind is an error, because the row may contain a secret.

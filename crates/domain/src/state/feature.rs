@@ -82,6 +82,7 @@ features! {
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
     PushConflicts = 9, "A config records whether a push has published it, so that a push reverts no other change";
     AiRollbacks = 9, "A rollback of a prompt, a skill or one of their labels records the version that it replaces";
+    DerivedTokenSecret = 10, "With a key file, the key that signs login tokens is derived from it, and backups do not contain that key";
 }
 
 impl Feature {

@@ -285,8 +285,8 @@ impl Access {
                 }
                 return Ok(Arc::clone(name));
             }
-        } else if !directory.has_administrator() {
-            return Err(AccessDenied::NoAdministrator);
+        } else if let Some(denied) = self.missing_administrator_error() {
+            return Err(denied);
         } else if is_user_name_taken(&login.user, directory.users().map(|(name, _)| name)) {
             return Err(self.reject_name_conflict(&login));
         }

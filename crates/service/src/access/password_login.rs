@@ -19,7 +19,7 @@ const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
 /// The same after a temporary failure, such as an LDAP outage, so that the client soon gets a real token.
 const PLACEHOLDER_TOKEN_RETRY_TTL_S: u32 = 10;
 
-/// How long a login waits, after the first start, for the leader to store the first administrator and the token secret.
+/// How long a login waits, after the first start, for the first administrator and the token secret.
 /// The next constant is the polling interval.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -51,12 +51,13 @@ impl Access {
         strict: bool,
     ) -> std::result::Result<LoginGrant, AccessDenied> {
         self.check_state_loaded()?;
-        // Wait until the leader has stored the first administrator and the token secret. It does so soon after the
-        // first start, and stores a new secret after a restore.
-        self.wait_for_bootstrap_condition(|access| {
-            access.settings.first_administrator.is_none() || access.user_directory().has_administrator()
-        })
-        .await;
+        // The first administrator and the token secret are stored soon after the first start, and a new secret after
+        // a restore.
+        self.wait_for_bootstrap_condition(|access| !access.is_preparing_logins())
+            .await;
+        if self.is_preparing_logins() {
+            return Err(AccessDenied::Starting);
+        }
         if strict {
             // A person logs in again to get new roles. The cache is for applications, which log in by the thousand.
             self.expire_cached_ldap_login(user, password);

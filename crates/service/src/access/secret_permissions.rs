@@ -56,7 +56,7 @@ impl SecretAccess<'_> {
 
     /// Whether login tokens are signed with a key that is stored in the cluster, and therefore in its backups.
     pub fn uses_stored_token_key(self) -> bool {
-        self.0.settings.token_keys.is_none()
+        self.0.settings.token_keys.is_none() && !self.0.user_directory().secrets().is_derived()
     }
 }
 

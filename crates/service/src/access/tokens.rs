@@ -12,6 +12,8 @@ use domain::access::{
     Claims, ConsoleSessionClaims, Directory, Login, LoginStatus, Logout, TokenError, TokenKeys, TokenSecrets,
 };
 use engine::clock;
+use engine::secret_keys::KeyRing;
+use engine::tls::Reloadable;
 
 /// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication"). Some
 /// SDKs do not start without a token. It grants no access.
@@ -23,18 +25,24 @@ const EXTERNAL_TOKEN_TTL_MAX_S: u32 = 24 * 3_600;
 /// Maximum number of cached tokens. The cache is cleared when this is exceeded.
 const CACHED_TOKENS_MAX: usize = 65_536;
 
+/// Number of keys at the end of the key file whose derived secrets are accepted. Each makes an invalid token more
+/// expensive.
+const DERIVING_KEYS_MAX: usize = 8;
+
 /// Verified tokens, and the keys that verify them.
 #[derive(Debug)]
 pub(super) struct TokenCache {
     cached_keys: RwLock<Option<CachedTokenKeys>>,
+    key_file: Arc<Reloadable<KeyRing>>,
     /// Tokens expire by the time of the cluster, so that a wrong clock on one node locks no client out.
     pub(super) clock: Arc<WallClock>,
 }
 
 impl TokenCache {
-    pub(super) fn new(clock: Arc<WallClock>) -> TokenCache {
+    pub(super) fn new(clock: Arc<WallClock>, key_file: Arc<Reloadable<KeyRing>>) -> TokenCache {
         TokenCache {
             cached_keys: RwLock::default(),
+            key_file,
             clock,
         }
     }
@@ -53,6 +61,7 @@ impl TokenCache {
 struct CachedTokenKeys {
     secret: Option<Arc<str>>,
     secrets: Arc<TokenSecrets>,
+    key_ring: Arc<KeyRing>,
     keys: Arc<TokenKeys>,
     verified: HashMap<Box<str>, VerifiedToken, RandomSeedHashBuilder>,
 }
@@ -80,12 +89,9 @@ impl Access {
     /// The user to whom a valid token was issued, and the login.
     pub(super) fn token_login(&self, token: &str) -> Result<(Arc<str>, Login), AccessDenied> {
         if token == PLACEHOLDER_TOKEN {
-            let has_begun = self.user_directory().has_administrator();
-            return Err(if has_begun {
-                AccessDenied::NotLoggedIn
-            } else {
-                AccessDenied::NoAdministrator
-            });
+            return Err(self
+                .missing_administrator_error()
+                .unwrap_or(AccessDenied::NotLoggedIn));
         }
         let directory = self.state.borrow_access_directory();
         let checked = match self.tokens.find(token, &directory) {
@@ -204,21 +210,25 @@ impl Access {
     }
 
     /// The keys that sign and verify tokens; `None` while there is no signing secret. When the signing secrets in the
-    /// replicated state change, new keys are derived and the token cache is cleared.
+    /// replicated state or the key file change, new keys are derived and the token cache is cleared.
     pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.user_directory();
+        let key_ring = self.tokens.key_file.get();
         let kept = self.tokens.cached_keys.read();
-        if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
+        if let Some(kept) = kept.as_ref()
+            && kept.is_derived_from(&directory)
+            && Arc::ptr_eq(&kept.key_ring, &key_ring)
+        {
             return Some(Arc::clone(&kept.keys));
         }
         drop(kept);
-        let keys = Arc::new(derive_token_keys(
-            self.settings.token_keys.as_deref(),
-            &directory,
-        )?);
+        let mut keys = derive_token_keys(self.settings.token_keys.as_deref(), &directory)?;
+        accept_secrets_of_key_file(&mut keys, &key_ring, &directory);
+        let keys = Arc::new(keys);
         *self.tokens.cached_keys.write() = Some(CachedTokenKeys {
             secret: directory.generated_signing_secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
+            key_ring,
             keys: Arc::clone(&keys),
             verified: HashMap::default(),
         });
@@ -252,6 +262,29 @@ fn derive_token_keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<T
         keys.add_accepted_secret(&former.secret, former.until_s);
     }
     Some(keys)
+}
+
+/// After a restore, the state has only the salts of the derived secrets. Each stored secret that is not derived may have
+/// become a salt after the backup.
+fn accept_secrets_of_key_file(keys: &mut TokenKeys, key_ring: &KeyRing, directory: &Directory) {
+    let mut accept = |salt: &str, until_s| {
+        for secret in key_ring.derive_token_secrets(salt).take(DERIVING_KEYS_MAX) {
+            keys.add_accepted_secret(&secret, until_s);
+        }
+    };
+    let secrets = directory.secrets();
+    if let Some(random) = directory.generated_signing_secret()
+        && !secrets.is_derived()
+    {
+        accept(random, u64::MAX);
+    }
+    for former in &secrets.former {
+        let is_derived = !former.salt.is_empty();
+        accept(
+            if is_derived { &former.salt } else { &former.secret },
+            former.until_s,
+        );
+    }
 }
 
 pub(super) fn now_s() -> u64 {

@@ -53,7 +53,8 @@ impl Cluster {
         if status.raft.leader.is_none() {
             return Err("no leader is known: writes are rejected, reads may be stale".to_owned());
         }
-        self.check_caught_up()
+        self.check_caught_up()?;
+        self.check_logins_prepared()
     }
 
     /// Checks that this node should receive new clients. Low disk space and loss of quorum affect all nodes
@@ -65,7 +66,17 @@ impl Cluster {
         self.check_data_health()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
         self.check_caught_up()?;
+        self.check_logins_prepared()?;
         self.notices.resolver.check_startup_keys()
+    }
+
+    fn check_logins_prepared(&self) -> Result<(), String> {
+        if self.access.is_preparing_logins() {
+            return Err(
+                "this node is storing the first administrator, or the key that signs login tokens".to_owned(),
+            );
+        }
+        Ok(())
     }
 
     /// Whether this node knows a leader.

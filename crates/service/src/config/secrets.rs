@@ -393,8 +393,8 @@ impl SecretStore<'_> {
             .unwrap_or_default();
         if state.has_secrets() && SecretAccess(&self.0.releases.access).uses_stored_token_key() {
             warnings.push(
-                "login tokens are signed with a key that backups contain, so a backup gives access to the values; set \
-                 RNACOS_TOKEN_SECRET_KEY on all nodes".to_owned(),
+                "login tokens are signed with a key that backups contain, so a backup gives access to the values; give \
+                 all nodes the key file, and finish the upgrade to feature level 10".to_owned(),
             );
         }
         Ok(SecretList {

@@ -133,6 +133,7 @@ fn signing_secrets_to_wire(change: &SigningSecretsChange) -> wire::TokenSecrets 
         made: change.generated.to_string(),
         set: change.configured.iter().map(ToString::to_string).collect(),
         until_s: change.until_s,
+        salt: change.salt.as_deref().map(Into::into),
     }
 }
 
@@ -225,6 +226,7 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
         Wire::ChangeSecrets(change) => DirectoryEdit::ChangeSecrets(SigningSecretsChange {
             cluster: name_from_wire(change.cluster)?,
             generated: secret_from_wire(change.made)?,
+            salt: change.salt.map(salt_from_wire).transpose()?,
             configured: change
                 .set
                 .into_iter()
@@ -278,6 +280,13 @@ fn secret_from_wire(text: String) -> Result<Box<str>, CommandError> {
         return Err(CommandError::Malformed("invalid token secret"));
     }
     Ok(text.into())
+}
+
+fn salt_from_wire(text: String) -> Result<Box<str>, CommandError> {
+    if text.is_empty() {
+        return Ok(Box::default());
+    }
+    secret_from_wire(text)
 }
 
 /// Names are parts of table keys, where a zero byte is the separator, so they must not contain one.
@@ -355,6 +364,7 @@ mod tests {
             DirectoryEdit::ChangeSecrets(SigningSecretsChange {
                 cluster: "1f".into(),
                 generated: "bWFkZQ==".into(),
+                salt: Some("c2FsdA==".into()),
                 configured: vec!["c2V0".into()],
                 until_s: 10,
             }),

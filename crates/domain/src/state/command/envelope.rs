@@ -6,6 +6,7 @@ use proto::command as wire;
 use raft::{Boot, Incarnation, NodeId};
 
 use super::{Author, AuthorType, Command, CommandError, sync_base};
+use crate::access::DirectoryEdit;
 use crate::config::{RuleKind, VersionSelector};
 use crate::model::OperationId;
 use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
@@ -92,6 +93,9 @@ impl Command {
         match self {
             // These take an older cluster to the floor.
             Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
+            Command::Access(edit) if matches!(&**edit, DirectoryEdit::ChangeSecrets(change) if change.salt.is_some()) => {
+                Feature::DerivedTokenSecret.level()
+            }
             _ => FEATURE_LEVEL_FLOOR,
         }
     }

@@ -21,9 +21,9 @@ pub(in crate::state) use crate::kinds::tables::{AUTH_SETTINGS, LOGOUTS, PERMISSI
 pub(in crate::state) const TABLES: [Table; 6] = [USERS, ROLES, PERMISSIONS, AUTH_SETTINGS, TOKENS, LOGOUTS];
 
 const INITIALIZED_KEY: &str = "begun";
-const CLUSTER_SECRET_KEY: &str = "secret";
+pub(in crate::state) const CLUSTER_SECRET_KEY: &str = "secret";
 /// Key of the row with the token signing secrets other than the cluster-generated one. Since feature level 3.
-const ADDITIONAL_SECRETS_KEY: &str = "secrets";
+pub(in crate::state) const ADDITIONAL_SECRETS_KEY: &str = "secrets";
 pub(in crate::state) const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the row with the log index of the last user or permission change. Since feature level 5.
 const ACCESS_REVISION_KEY: &str = "revision";
@@ -59,23 +59,11 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
             ACCESS_REVISION_KEY.into(),
             setting(&index.to_string()),
         ),
-        DirectoryChange::Secrets(secrets) => {
-            let former = secrets.former.iter().map(|former| wire::FormerSecret {
-                secret: former.secret.to_string(),
-                until_s: former.until_s,
-            });
-            let row = wire::TokenSecretsRow {
-                cluster: secrets.cluster.to_string(),
-                since: secrets.since,
-                set: secrets.configured.iter().map(ToString::to_string).collect(),
-                former: former.collect(),
-            };
-            (
-                AUTH_SETTINGS,
-                ADDITIONAL_SECRETS_KEY.into(),
-                Some(row.encode_to_vec().into()),
-            )
-        }
+        DirectoryChange::Secrets(secrets) => (
+            AUTH_SETTINGS,
+            ADDITIONAL_SECRETS_KEY.into(),
+            Some(encode_token_secrets(secrets)),
+        ),
         DirectoryChange::LoginsRequired(required) => {
             let row = if *required { setting("") } else { None };
             (AUTH_SETTINGS, AUTH_REQUIRED_KEY.into(), row)
@@ -150,6 +138,38 @@ pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     Ok(row.encode_to_vec().into())
 }
 
+pub(in crate::state) fn encode_token_secrets(secrets: &TokenSecrets) -> Bytes {
+    let former = secrets.former.iter().map(|former| wire::FormerSecret {
+        secret: former.secret.to_string(),
+        until_s: former.until_s,
+        salt: former.salt.to_string(),
+    });
+    let row = wire::TokenSecretsRow {
+        cluster: secrets.cluster.to_string(),
+        since: secrets.since,
+        set: secrets.configured.iter().map(ToString::to_string).collect(),
+        former: former.collect(),
+        salt: secrets.salt.to_string(),
+    };
+    row.encode_to_vec().into()
+}
+
+pub(in crate::state) fn read_token_secrets(row: Bytes) -> Result<TokenSecrets, RowError> {
+    let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;
+    let former = row.former.into_iter().map(|former| RetiredSecret {
+        secret: former.secret.into(),
+        salt: former.salt.into(),
+        until_s: former.until_s,
+    });
+    Ok(TokenSecrets {
+        cluster: row.cluster.into(),
+        since: row.since,
+        configured: row.set.into_iter().map(Arc::from).collect(),
+        former: former.collect(),
+        salt: row.salt.into(),
+    })
+}
+
 /// Decodes a stored row into the directory change that recreates it.
 pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<DirectoryChange, RowError> {
     let malformed = || row_error("access")("malformed row key");
@@ -189,17 +209,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             })
         }
         AUTH_SETTINGS if key == ADDITIONAL_SECRETS_KEY => {
-            let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;
-            let former = row.former.into_iter().map(|former| RetiredSecret {
-                secret: former.secret.into(),
-                until_s: former.until_s,
-            });
-            DirectoryChange::Secrets(Arc::new(TokenSecrets {
-                cluster: row.cluster.into(),
-                since: row.since,
-                configured: row.set.into_iter().map(Arc::from).collect(),
-                former: former.collect(),
-            }))
+            DirectoryChange::Secrets(Arc::new(read_token_secrets(row)?))
         }
         _ => {
             let row = wire::AccessSettingRow::decode(row).map_err(row_error("access settings"))?;

@@ -95,6 +95,7 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
         _ => DirectoryEdit::ChangeSecrets(SigningSecretsChange {
             cluster: "12345678".into(),
             generated: "made".into(),
+            salt: None,
             configured: vec!["set".into()],
             until_s: 9,
         }),
