@@ -3,6 +3,9 @@
 //! This happens if a backup is restored on several nodes, or if a node has bootstrapped before it got its member list.
 //! [`precedence`] selects the cluster that may become ready, and the others serve no applications. A node that is
 //! already ready stays so, and only warns.
+//!
+//! The exception is the only member of a cluster that was neither restored nor recovered. If another cluster lists it,
+//! it has probably started without its data, and its "not found" would make SDKs delete their copies of the configs.
 
 mod member_list;
 mod messages;
@@ -33,7 +36,7 @@ use tokio::time::{Instant, sleep};
 
 /// How long a member that does not respond can delay readiness.
 const SILENCE_WAIT: Duration = Duration::from_secs(4);
-/// How long a restored node without a member list waits for calls from its former members, which retry every second.
+/// How long a sole member waits for calls from the members of another cluster, which retry every second.
 const CALLER_WAIT: Duration = Duration::from_millis(2_500);
 /// How long a node with precedence waits, so that the other cluster has either seen it or has reported being ready.
 const CONFLICT_WAIT: Duration = Duration::from_secs(1);
@@ -47,6 +50,8 @@ struct MemberWatch {
     settings: Cluster,
     list: MemberList,
     peers: Arc<PeerHandler>,
+    /// A member of another cluster that lists this sole member. It is kept until the process ends.
+    foreign_caller: watch::Receiver<Option<Identity>>,
     readiness: Arc<Readiness>,
     /// The latest response from each address that has one.
     responses: BTreeMap<String, NodeDescription>,
@@ -100,6 +105,7 @@ pub(crate) fn start_watching(
         settings: settings.cluster.clone(),
         list,
         peers: Arc::clone(&connections.peers),
+        foreign_caller: connections.peers.watch_foreign_caller(),
         readiness,
         responses: BTreeMap::new(),
         started: clock::now(),
@@ -150,6 +156,7 @@ impl MemberWatch {
                     self.record(address, response);
                 }
                 true = membership_changes(&mut statuses, &configuration) => {}
+                Ok(()) = self.foreign_caller.changed() => {}
                 () = sleep(delay) => {}
             }
             self.evaluate();
@@ -241,6 +248,11 @@ impl MemberWatch {
         let Some(own) = self.peers.describe() else {
             return;
         };
+        let foreign_caller = self.foreign_caller.borrow().clone();
+        if let Some(caller) = foreign_caller {
+            return self.yield_to(&caller, &own);
+        }
+
         let members = self.members();
         let nodes = self.descriptions(&own, &members);
         let verdict = precedence::decide(&own, &nodes, members.len());
@@ -286,6 +298,24 @@ impl MemberWatch {
         self.split_since = split_since;
     }
 
+    /// Stops serving, also if this node is ready.
+    fn yield_to(&mut self, caller: &Identity, own: &NodeDescription) {
+        let message = messages::listed_by_other_cluster(own, caller);
+        self.readiness.split.set_yielded(true);
+        self.readiness.split.set_split(true);
+        self.readiness.set_split_obstacle(Some(Obstacle {
+            message: message.clone(),
+            blocks_applications: true,
+        }));
+
+        let situation = Some((caller.cluster_id, true));
+        if self.logged != situation {
+            tracing::error!("{message}");
+            self.logged = situation;
+        }
+        self.peers.warnings.set_cluster_mismatch(Some(message));
+    }
+
     /// The obstacle while a cluster with precedence may still appear.
     fn pending_check(
         &self,
@@ -294,12 +324,13 @@ impl MemberWatch {
         awaits_other_cluster: bool,
     ) -> Option<Obstacle> {
         // A restored sole member needs no election, so it would serve its data before any member has responded.
-        let is_restored_alone =
-            own.identity.former_cluster_id.is_some() && own.configuration.members.len() == 1;
+        let is_alone = own.configuration.members.len() == 1;
+        let is_restored_alone = is_alone && own.identity.former_cluster_id.is_some();
         // Without a token, no other machine can call.
         let may_be_called =
             is_restored_alone && self.settings.members.is_empty() && self.credentials.token.is_set();
-        let awaits_callers = may_be_called && self.started.elapsed() < CALLER_WAIT;
+        let was_called = is_alone && !is_restored_alone && own.has_yielded;
+        let awaits_callers = (may_be_called || was_called) && self.started.elapsed() < CALLER_WAIT;
         let awaits_members = has_silent_members && self.started.elapsed() < SILENCE_WAIT;
         (awaits_callers || awaits_members || awaits_other_cluster).then(|| Obstacle {
             message: messages::CHECKING.to_owned(),

@@ -1,6 +1,6 @@
 //! Handles traffic from other nodes: Raft messages go to the Raft event loop, and RPCs to the leader. Also detects when
-//! an existing cluster lists this node, which must then not bootstrap another one. This detection has no effect once
-//! the node is part of a cluster.
+//! an existing cluster lists this node, which must then not bootstrap another one, or serve one that it has bootstrapped
+//! alone.
 
 mod cluster_check_inputs;
 mod membership;
@@ -67,6 +67,8 @@ pub(crate) struct PeerHandler {
     recovered_peer_warning: OnceLock<String>,
     /// Addresses of the nodes that still run the cluster from which this one was restored or recovered.
     former_members: Mutex<BTreeSet<String>>,
+    /// The first member of another cluster that has called while this node was the only member of its own.
+    foreign_caller: watch::Sender<Option<Identity>>,
     /// The quarantined Raft logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
@@ -96,6 +98,7 @@ impl PeerHandler {
             stale_data_dir: watch::channel(None).0,
             recovered_peer_warning: OnceLock::new(),
             former_members: Mutex::default(),
+            foreign_caller: watch::channel(None).0,
             quarantined_logs: OnceLock::new(),
             warnings: PeerWarnings::default(),
         })
@@ -336,6 +339,7 @@ impl PeerService for PeerHandler {
         self.record_if_joiner_has_backups(&caller.identity);
         if caller.kind == CallerKind::Member {
             self.record_if_foreign(&caller.identity);
+            self.record_if_called_alone(&caller.identity);
         }
         if let Some(sentence) = boot_conflict_warning(caller, reason) {
             self.warnings.add(caller.identity.node_id, sentence, reason);

@@ -53,6 +53,11 @@ impl NodeStatus {
         self.raft.role == RoleKind::Leader
     }
 
+    /// True if this node is the only member of its cluster.
+    pub fn is_only_member(&self) -> bool {
+        self.raft.configuration.members.keys().eq([&self.identity.id])
+    }
+
     /// True if this node has too little disk space to append any entry.
     pub fn is_full(&self) -> bool {
         self.space == DiskSpaceLevel::Critical

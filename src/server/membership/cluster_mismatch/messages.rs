@@ -1,7 +1,7 @@
 //! Describes a split to the operator. The server cannot know which data is wanted, so it gives no such advice.
 
 use domain::model::format_date_time;
-use engine::cluster::NodeDescription;
+use engine::cluster::{Identity, NodeDescription};
 
 const GUIDE: &str = "docs/operations/cluster.md#split-clusters";
 
@@ -24,6 +24,18 @@ pub(super) fn lost(own: &NodeDescription, winner: &NodeDescription) -> String {
     )
 }
 
+/// For the only member of a cluster, which a member of another cluster has called.
+pub(super) fn listed_by_other_cluster(own: &NodeDescription, caller: &Identity) -> String {
+    format!(
+        "the members are split: {} belongs to cluster {}, which lists this node, but this node belongs to {}. It may have \
+         started without its data. This node serves no applications. Stop the cluster that you do not want. If that is the \
+         other one, restart this node afterwards ({GUIDE})",
+        caller.address,
+        cluster_id(caller),
+        describe_cluster(own)
+    )
+}
+
 pub(super) fn unused_join_address(own: &NodeDescription, other: &NodeDescription) -> String {
     format!(
         "RNACOS_RAFT_JOIN_ADDR has no effect: {}. Only a node with an empty data directory joins a cluster ({GUIDE})",
@@ -40,12 +52,12 @@ fn compare(own: &NodeDescription, other: &NodeDescription) -> String {
     )
 }
 
+fn cluster_id(node: &Identity) -> String {
+    node.cluster_id.map(|id| id.to_string()).unwrap_or_default()
+}
+
 fn describe_cluster(node: &NodeDescription) -> String {
-    let id = node
-        .identity
-        .cluster_id
-        .map(|id| id.to_string())
-        .unwrap_or_default();
+    let id = cluster_id(&node.identity);
     let mut facts = vec![format!("members: {}", node.configuration.members.len())];
     if let Some(count) = node.config_count {
         facts.push(format!("configs: {count}"));

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Weak;
 
+use tokio::sync::watch;
+
 use super::{AttachedRaftCore, PeerHandler};
 use engine::cluster::{Identity, NodeDescription};
 use engine::settings::Exposure;
@@ -49,6 +51,26 @@ impl PeerHandler {
         if own.former_cluster_id.is_some() && node.cluster_id != own.cluster_id {
             self.record_former_member(node.address.clone());
         }
+    }
+
+    /// Remembers a calling member of another cluster, if this node is the only member of a cluster that was neither
+    /// restored nor recovered. A member calls only the addresses that its cluster lists.
+    pub(super) fn record_if_called_alone(&self, member: &Identity) {
+        let own = self.local.get();
+        let is_alone = self
+            .running
+            .get()
+            .is_some_and(|running| running.handle.status().is_only_member());
+        let is_foreign = member.cluster_id != own.cluster_id;
+        if is_alone && is_foreign && own.former_cluster_id.is_none() && self.foreign_caller.borrow().is_none()
+        {
+            self.foreign_caller.send_replace(Some(member.clone()));
+        }
+    }
+
+    /// Reports the member that [`PeerHandler::record_if_called_alone`] has remembered.
+    pub(crate) fn watch_foreign_caller(&self) -> watch::Receiver<Option<Identity>> {
+        self.foreign_caller.subscribe()
     }
 
     /// Remembers an address at which the former cluster may still run.
