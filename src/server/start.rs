@@ -10,6 +10,7 @@ pub(super) mod external_auth;
 pub(super) mod initial_data;
 pub(super) mod initialization;
 pub(super) mod lost_data;
+mod newer_database;
 pub(super) mod observers;
 pub(super) mod ports;
 pub(super) mod stored_state;

@@ -56,6 +56,29 @@ pub async fn read(
     Ok(())
 }
 
+/// The time of the newest config change, as Unix time in milliseconds; `None` if the database has none. Only the history
+/// has the time of a deletion.
+///
+/// # Errors
+/// The database does not respond, rejects the credentials, or is not a Nacos database.
+pub async fn newest_config_change_ms(url: &str, zone: Option<&Zone>) -> Result<Option<i64>> {
+    let mut connection = connect(url, None).await?;
+    if zone.is_some() {
+        connection.query_drop("SET time_zone = '+00:00'").await?;
+    }
+
+    let mut newest_ms = None;
+    for table in [CONFIG_TABLE, HISTORY_TABLE] {
+        let query = format!("SELECT CAST(UNIX_TIMESTAMP(MAX(gmt_modified)) * 1000 AS SIGNED) FROM {table}");
+        let found: Option<Option<i64>> = match connection.query_first(query).await {
+            Err(error) if is_optional_and_missing(table, &error) => None,
+            found => found?,
+        };
+        newest_ms = newest_ms.max(found.flatten());
+    }
+    Ok(newest_ms.map(|at_ms| zone.map_or(at_ms, |zone| zone.to_utc_ms(at_ms))))
+}
+
 /// The number of rows in each table. It changes while a script initializes the database.
 async fn row_counts(url: &str) -> Result<Vec<(&'static str, Option<u64>)>> {
     let mut connection = connect(url, None).await?;

@@ -8,6 +8,7 @@ mod configs;
 mod initial;
 mod job;
 mod links;
+mod newer_database;
 mod prompts_and_skills;
 mod revocations;
 mod services;
@@ -26,6 +27,7 @@ use migration::sync::CHANGED_CONCURRENTLY;
 
 pub use self::accounts::AccountImportState;
 pub use self::job::{ImportJobs, JobStatus};
+pub use self::newer_database::UnimportedChanges;
 pub use self::source::ImportSource;
 use self::synced_items::Tracking;
 use super::access::{Access, ApiArea};

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use storage::platform::sync_directory;
 
+use super::newer_database;
 use super::wiring::ServiceBuildContext;
 use crate::server::run_blocking;
 use crate::service::Services;
-use engine::settings::{DataLocation, InitialData, Storage};
+use engine::settings::{DataLocation, Storage};
 
 const MARKER_FILE: &str = "importing";
-const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Records that the cluster that is being bootstrapped needs its initial data.
@@ -44,8 +44,9 @@ pub(super) async fn import_if_pending(
             );
         }
         if let Some(data) = settings.storage.initial_data.clone() {
+            newer_database::check_before_serving(services, from, &data).await?;
             let tasks = from.observers.service_tasks(from.stopping);
-            tasks.spawn(watch_database(Arc::clone(services), data));
+            tasks.spawn(newer_database::watch(Arc::clone(services), data));
         }
         return Ok(());
     }
@@ -81,26 +82,6 @@ pub(super) async fn import_if_pending(
         .import_initial_data(data, settings.access.first_administrator.as_ref());
     Box::pin(imported).await.map_err(|error| incomplete(&error))?;
     Ok(run_blocking(move || fs::remove_file(marker).and_then(|()| sync_directory(&dir))).await??)
-}
-
-/// Nacos may have been used again since the import, for example after a trial of this server. Compares its database
-/// with this cluster until it has nothing newer.
-async fn watch_database(services: Arc<Services>, data: InitialData) {
-    services.cluster.wait_until_caught_up().await;
-    loop {
-        match services.migration.imports.describe_newer_database(&data).await {
-            Ok(notice) => {
-                let is_done = notice.is_none();
-                services.cluster.notices.set_newer_database(notice);
-                if is_done {
-                    return;
-                }
-            }
-            // The database is usually shut down after a migration.
-            Err(error) => tracing::debug!(%error, "failed to compare the database of Nacos"),
-        }
-        tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;
-    }
 }
 
 fn has_source(settings: &Storage) -> bool {

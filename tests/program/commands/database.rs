@@ -9,6 +9,10 @@ use tempfile::TempDir;
 
 use super::run::{run, start_node_in_temp_dir, try_run};
 use support::ports;
+use support::process::{
+    Node, combined_output, operator_command, run_and_capture_output, run_successfully, write_file,
+    write_settings,
+};
 use support::wait::wait_until_blocking;
 
 const NACOS_SQL_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
@@ -17,7 +21,7 @@ const NACOS_SQL_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture
 pub(crate) struct Database {
     process: Child,
     port: u16,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 impl Drop for Database {
@@ -77,11 +81,7 @@ impl Database {
             .stderr(Stdio::null())
             .spawn()
             .expect("it starts");
-        let database = Database {
-            process,
-            port,
-            _dir: dir,
-        };
+        let database = Database { process, port, dir };
         let ask = || {
             let mut client = Command::new(&client);
             client.args([
@@ -97,6 +97,12 @@ impl Database {
         assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
         assert!(quiet(ask().args(["nacos", "-e", more_sql])), "{more_sql}");
         database
+    }
+
+    fn execute(&self, sql: &str) {
+        let socket = format!("--socket={}", self.dir.path().join("s").display());
+        let mut client = Command::new(find_program("mariadb"));
+        run_successfully(client.args(["--no-defaults", "-uroot", &socket, "nacos", "-e", sql]));
     }
 
     pub(crate) fn url(&self) -> String {
@@ -136,4 +142,47 @@ fn nacos_database_is_imported_completely() {
     let history = run(dir, &["config", "history", "b.txt", "-g", "g"]);
     assert!(history.contains("ann") && history.contains("bob"), "{history}");
     node.stop();
+}
+
+#[test]
+fn single_node_does_not_start_beside_a_newer_database() {
+    let database = Database::start("SELECT 1");
+    let temporary = TempDir::new().expect("a directory");
+    let dir = temporary.path();
+    let settings = format!("RNACOS_INIT_DATA={}\n", database.url());
+    let start = || Node::start_with_settings(dir, &settings).ready();
+    let expect_refusal = |example: &str| {
+        write_settings(dir, &settings);
+        let output = run_and_capture_output(&mut operator_command(dir));
+        let printed = combined_output(&output);
+        assert_eq!(output.status.code(), Some(1), "{printed}");
+        assert!(
+            printed.contains(example) && printed.contains("RNACOS_INIT_DATA=none"),
+            "{printed}"
+        );
+    };
+    start().stop();
+    start().stop();
+
+    database.execute(
+        "UPDATE config_info SET data_id = 'moved', content = 'new', md5 = MD5('new') WHERE data_id = 'b.txt'",
+    );
+    expect_refusal("config public/g/moved");
+    database.execute("DELETE FROM config_info WHERE data_id = 'moved'");
+    expect_refusal("config public/g/b.txt (deleted)");
+
+    // A later publish shows that this node is the one in use.
+    let node = Node::start_with_settings(dir, "RNACOS_INIT_DATA=none\n").ready();
+    write_file(dir, "content", "own");
+    run_successfully(operator_command(dir).args(["config", "put", "own", "content"]));
+    node.stop();
+    start().stop();
+
+    database.execute(
+        "UPDATE config_info SET content = 'later', md5 = MD5('later'), gmt_modified = NOW() + INTERVAL 1 MINUTE \
+         WHERE data_id = 'a.yaml'",
+    );
+    expect_refusal("config public/g/a.yaml");
+    drop(database);
+    start().stop();
 }

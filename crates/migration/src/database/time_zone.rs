@@ -19,7 +19,7 @@ impl std::str::FromStr for Zone {
 
 impl Zone {
     /// Converts a local time that was read as if it were UTC. Both are Unix times in milliseconds.
-    pub(super) fn to_utc_ms(&self, local_ms: i64) -> i64 {
+    pub(crate) fn to_utc_ms(&self, local_ms: i64) -> i64 {
         let local = Timestamp::from_millisecond(local_ms).map(|at| TimeZone::UTC.to_datetime(at));
         let at = local.and_then(|local| self.0.to_timestamp(local));
         at.map_or(local_ms, Timestamp::as_millisecond)

@@ -86,8 +86,8 @@ impl Notices {
     }
 
     /// Sets or clears the notice about changes in the Nacos database.
-    pub fn set_newer_database(&self, message: Option<String>) {
-        *self.operation.newer_database.lock() = message;
+    pub fn set_newer_database(&self, notice: Option<Notice>) {
+        *self.operation.newer_database.lock() = notice;
     }
 
     /// Replaces the notices about entries of the AI registry.

@@ -10,7 +10,7 @@ use crate::webhooks::Webhooks;
 use domain::model::address::same_host_and_port;
 use engine::consensus::Handle;
 
-/// The sources of these notices. None of them keeps a node from being restarted, so they do not count as problems.
+/// The sources of these notices. Only a newer database is a problem, because applications may be getting old configs.
 #[derive(Debug)]
 pub struct OperationNotices {
     /// The backups of this node.
@@ -24,7 +24,7 @@ pub struct OperationNotices {
     /// Messages about settings carried over from Nacos or an earlier version.
     pub legacy_settings: Vec<String>,
     /// Set while the Nacos database has changes that this cluster lacks.
-    pub newer_database: Mutex<Option<String>>,
+    pub newer_database: Mutex<Option<Notice>>,
     /// Messages about entries of the AI registry.
     pub ai_registry: Mutex<Vec<String>>,
 }
@@ -32,7 +32,6 @@ pub struct OperationNotices {
 impl OperationNotices {
     pub(super) fn all(&self) -> Vec<Notice> {
         let mut messages = self.legacy_settings.clone();
-        messages.extend(self.newer_database.lock().clone());
         messages.extend(self.failing_backups());
         messages.extend(self.outdated_member_list());
         let of_node = messages.into_iter().map(|message| Notice {
@@ -47,7 +46,8 @@ impl OperationNotices {
             is_problem: false,
             is_node_specific: false,
         });
-        of_node.chain(of_cluster).collect()
+        let newer_database = self.newer_database.lock().clone();
+        of_node.chain(newer_database).chain(of_cluster).collect()
     }
 
     fn failing_backups(&self) -> Option<String> {

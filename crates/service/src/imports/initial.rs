@@ -51,42 +51,6 @@ impl ImportJobs {
         })
     }
 
-    /// Compares the Nacos database with what was imported from it. Returns a notice if it has newer configs.
-    ///
-    /// # Errors
-    /// The database cannot be read, or this node has no leader.
-    pub fn describe_newer_database<'a>(
-        &'a self,
-        data: &'a InitialData,
-    ) -> BoxFuture<'a, Result<Option<String>>> {
-        Box::pin(async move {
-            let Some(source) = ImportSource::initial_database(data).map_err(Error::Invalid)? else {
-                return Ok(None);
-            };
-            let name = source.to_string();
-            let options = initial_options(&source);
-            // Version 0.6 stored no sync base. Without one, the changes in this cluster would look like newer data.
-            let database = options.registry.as_ref().map(RegistryAddress::id);
-            let bases = self.importer.sync.follow.load_last_synced_state().await?;
-            if bases.iter().all(|base| Some(base.registry) != database) {
-                return Ok(None);
-            }
-            let report = self.preview_unlisted(source, options).await?;
-            let is_written = |outcome| matches!(outcome, Outcome::Created | Outcome::Changed);
-            let written = report
-                .items()
-                .iter()
-                .filter(|(_, result)| is_written(result.outcome));
-            let mut configs = written.filter(|(item, _)| item.starts_with("config "));
-            Ok(configs.next().map(|(first, _)| {
-                format!(
-                    "{name} has changes that were never imported, such as {first}: review them with `rnacos import mysql URL \
-                     --policy overwrite --dry-run`, or set RNACOS_INIT_DATA=none to ignore the database"
-                )
-            }))
-        })
-    }
-
     async fn designate_administrator(
         &self,
         configured: Option<(String, PasswordHash)>,
@@ -153,7 +117,7 @@ fn local_caller() -> Caller {
     }
 }
 
-fn initial_options(source: &ImportSource) -> ImportOptions {
+pub(super) fn initial_options(source: &ImportSource) -> ImportOptions {
     ImportOptions {
         overwrites: true,
         message: format!("from {source}"),

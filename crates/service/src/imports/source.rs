@@ -13,6 +13,7 @@ use crate::follow::is_same_cluster;
 use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
+use engine::cluster::BoxFuture;
 use engine::settings::{DataLocation, InitialData};
 use migration::administrators::source_administrators;
 use migration::archive::read_archive;
@@ -164,6 +165,18 @@ impl ImportSource {
                 Ok(Some(ImportSource(ImportSourceKind::Mysql(url.clone(), options))))
             }
             _ => Ok(None),
+        }
+    }
+
+    /// The time of the newest config change in a database, as Unix time in milliseconds; `None` for other sources.
+    pub(super) fn newest_config_change_ms(&self) -> BoxFuture<'_, Result<Option<i64>>> {
+        match &self.0 {
+            #[cfg(feature = "mysql")]
+            ImportSourceKind::Mysql(url, options) => Box::pin(migration::mysql::newest_config_change_ms(
+                url.expose(),
+                options.zone.as_ref(),
+            )),
+            _ => Box::pin(std::future::ready(Ok(None))),
         }
     }
 
