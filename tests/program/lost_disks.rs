@@ -233,7 +233,7 @@ fn manual_backup_keeps_the_file_of_another_cluster() {
     let dir = temporary.path();
     fs::create_dir(dir.join("nightly")).expect("a directory");
     let node = start_with_config(dir);
-    run(dir, "backup nightly/file --require-current");
+    run(dir, "backup nightly/file");
     lose_disk(node, dir);
     let _empty = Node::start_with_settings(dir, "").ready();
     run(dir, "backup nightly/file");
@@ -267,20 +267,24 @@ fn backup_of_a_later_feature_level_is_verified_by_its_checksums() {
 }
 
 #[test]
-fn node_without_a_quorum_creates_only_manual_backups() {
+fn node_without_a_quorum_creates_a_backup_only_if_allowed() {
     let temporary = TempDir::new().expect("a directory");
     let http = write_node_settings(temporary.path(), "");
     let place = |number: usize| temporary.path().join(format!("node-{number}"));
     let nodes = [0, 1, 2].map(|number| Node::start(&place(number), "env", http[number]));
-    drop(nodes.map(Node::ready));
+    let nodes = nodes.map(Node::ready);
+    nodes[2].wait_for_feature_level();
+    drop(nodes);
     let dir = place(2);
     let mut command = operator_command(&dir);
     command.args(["--backup-dir", "backups"]);
     let alone = Node::start_with_command(command, http[2], &dir.join("log"));
     alone.wait_for_log(0, "serving locally committed data");
-    assert!(fail(&dir, "backup stale --require-current").contains("no quorum"));
+    for line in ["backup stale", "backup -", "backup stale --require-current"] {
+        assert!(fail(&dir, line).contains("--allow-stale"), "{line}");
+    }
     assert!(!dir.join("stale").exists());
-    assert!(run(&dir, "backup stale").contains("no quorum"));
+    assert!(run(&dir, "backup stale --allow-stale").contains("no quorum"));
     assert!(!dir.join("backups").exists());
     let _others = [0, 1].map(|number| Node::start(&place(number), "env", http[number]));
     alone.wait_for_log(0, "created backup");

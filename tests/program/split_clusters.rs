@@ -181,7 +181,7 @@ fn check(data: [Data; 3], before: &[usize], winners: &[usize], content: &str) ->
 #[test]
 fn restored_node_waits_for_its_restart_after_the_majority_has_stopped() {
     let mut machines = check([Restored, Current, Current], &[], &[1, 2], "current");
-    machines.run(0, "backup ../lost.backup");
+    machines.run(0, "backup ../lost.backup --allow-stale");
     machines.kill(&[1, 2]);
     // This is longer than a starting node waits for silent members.
     std::thread::sleep(Duration::from_secs(5));
@@ -230,6 +230,38 @@ fn removed_node_without_a_member_list_finds_the_members_of_its_backup() {
 }
 
 #[test]
+fn first_node_without_its_volume_stops_serving_when_a_member_calls() {
+    let mut machines = Machines::new([Empty, Current, Current]);
+    let file = machines.place(0).join("env");
+    let settings = fs::read_to_string(&file).expect("settings");
+    let bootstrapping = "RNACOS_RAFT_AUTO_INIT=true\n# RNACOS_RAFT_MEMBERS";
+    fs::write(&file, settings.replace("RNACOS_RAFT_MEMBERS", bootstrapping)).expect("settings");
+    machines.start(&[0]);
+    machines.node(0).wait_until_ready();
+    machines.publish("empty");
+    machines.expect_serving(&[0], "empty");
+
+    machines.start(&[1, 2]);
+    machines.expect_lost(&[0]);
+    machines.expect_serving(&[1, 2], "current");
+    let status = run_and_capture_output(operator_command(&machines.place(0)).args(["cluster", "status"]));
+    assert!(!status.status.success(), "{status:?}");
+
+    // After a restart, it serves no request before the members have called again.
+    wait_until_blocking("the marker", || machines.place(0).join("db/yielded").exists());
+    machines.kill(&[0]);
+    machines.start(&[0]);
+    machines.node(0).wait_for_log(0, "serving");
+    assert_eq!(machines.node(0).send_request("GET", CONFIG).status, 503);
+    machines.expect_lost(&[0]);
+
+    // A deliberate fresh start stops the old nodes.
+    machines.kill(&[0, 1, 2]);
+    machines.start(&[0]);
+    machines.expect_serving(&[0], "empty");
+}
+
+#[test]
 fn copy_on_a_removed_machine_does_not_block_its_original() {
     let mut machines = Machines::new([Current; 3]);
     machines.start(&[0, 1, 2]);
@@ -267,7 +299,7 @@ fn blocked_cluster_publishes_no_scheduled_release() {
     machines.expect_lost(&[1, 2]);
     machines.node(1).wait_for_log(0, "caught up with the leader");
     std::thread::sleep(Duration::from_secs(3));
-    machines.run(1, "backup blocked");
+    machines.run(1, "backup blocked --allow-stale");
     let mut cat = operator_command(&machines.place(1));
     assert_eq!(
         run_successfully(cat.args(["backup", "cat", "blocked", "a", "--group", "g"])),

@@ -16,12 +16,15 @@ export function Backups() {
   const { t } = useTranslation();
   const [users, setUsers] = useState(true);
   const [secrets, setSecrets] = useState(true);
+  const [allowStale, setAllowStale] = useState(false);
   const [busy, setBusy] = useState(false);
   const attempt = useBackgroundAction();
   const { isAdministrator } = useSession();
   const save = (): void => {
     setBusy(true);
-    void attempt(() => download('v3/console/rnacos/backup', { users, secrets }).finally(() => setBusy(false)));
+    void attempt(() =>
+      download('v3/console/rnacos/backup', { users, secrets, allowStale }).finally(() => setBusy(false)),
+    );
   };
   const query = useBackups();
   return (
@@ -50,6 +53,10 @@ export function Backups() {
               {t(
                 'Include password hashes and the token signing key. Without them, every user needs a new password after a restore.',
               )}
+            </label>
+            <label className="pick">
+              <input type="checkbox" checked={allowStale} onChange={event => setAllowStale(event.target.checked)} />
+              {t('Allow an outdated backup if this node has no quorum')}
             </label>
             <p className="second">
               {users && secrets

@@ -16,6 +16,15 @@ pub(crate) mod release_options;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod summary;
+
+/// Parses an argument that narrows a change. An unset shell variable must not widen it.
+fn parse_non_blank(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() {
+        return Err("the value must not be empty");
+    }
+    Ok(text.to_owned())
+}
+
 /// Parses the name of a directory, for which no stream can stand.
 fn directory_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
     use clap::builder::TypedValueParser as _;

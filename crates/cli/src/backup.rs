@@ -72,13 +72,9 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     let params = [
         ("users", is_included(command.without_users)),
         ("secrets", is_included(is_for_others)),
+        ("allowStale", if command.allow_stale { "true" } else { "false" }),
     ];
     if file.as_os_str() == "-" {
-        if command.require_current {
-            return Err(Failure::Failed(
-                "--require-current requires an output file instead of `-`".to_owned(),
-            ));
-        }
         let streamed = context.client.request_streamed(BACKUP_API_PATH, &params).await?;
         let mut out = io::stdout().lock();
         copy_response_body(streamed, &mut out).await?;
@@ -94,9 +90,10 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
     let VerifiedBackup { manifest, counts, .. } = unfinished.verify()?;
-    if command.require_current && !manifest.is_current {
+    // A node of the previous release ignores the parameter.
+    if !command.allow_stale && !manifest.is_current {
         return Err(Failure::Failed(format!(
-            "no file was written. {STALE_BACKUP_WARNING}"
+            "no file was written. {STALE_BACKUP_WARNING} To back it up anyway, pass --allow-stale"
         )));
     }
     keep_irreplaceable_backup(file, &manifest)?;

@@ -113,6 +113,15 @@ pub(super) fn error_from_response(response: &HttpResponse) -> ClientError {
     error_from_message(response, None, &reported)
 }
 
+/// Converts the response to a rejected download into an error. API v3 has the explanation in `data`.
+pub(super) fn error_from_download(response: &HttpResponse) -> ClientError {
+    let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
+    match body.get("code").and_then(Value::as_i64) {
+        Some(code) => error_from_v3_code(response, code, &body),
+        None => error_from_response(response),
+    }
+}
+
 /// The message of a server's error response, or the status of a proxy's.
 pub(super) fn describe_failure(response: &HttpResponse) -> String {
     let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();

@@ -403,7 +403,7 @@ impl Client {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(response) => Err(error_responses::error_from_response(&response)),
+            Err(response) => Err(error_responses::error_from_download(&response)),
         }
     }
 

@@ -13,7 +13,7 @@ use super::base::readiness::Readiness;
 use super::base::replicated_log::ReplicatedLog;
 use super::secret_resolver::SecretResolver;
 use domain::access::constant_time_eq;
-use domain::state::Reader;
+use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
@@ -146,6 +146,23 @@ impl Backups {
     /// Whether the cluster has no data yet. A state that cannot be read may have some. Blocks on disk I/O.
     pub fn is_state_empty(&self) -> bool {
         self.state.is_empty().unwrap_or(false)
+    }
+
+    /// Returns whether a requested backup will have all changes. `allows_stale` is `None` if the request does not say.
+    ///
+    /// # Errors
+    /// The backup may be stale, and the request has not allowed that.
+    pub async fn check_current(&self, allows_stale: Option<bool>) -> engine::error::Result<bool> {
+        let is_current = self.is_node_up_to_date().await;
+        let allows_stale = allows_stale.unwrap_or(!self.state.has_feature(Feature::ExplicitChoices));
+        if is_current || allows_stale {
+            return Ok(is_current);
+        }
+        Err(engine::error::Error::Unavailable(
+            "this node has no quorum or is not ready, so other nodes may have newer data: use another node, or back \
+             this one up with `rnacos backup --allow-stale` (allowStale=true)"
+                .to_owned(),
+        ))
     }
 
     /// Maximum size of a backup, in bytes.

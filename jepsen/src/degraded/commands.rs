@@ -242,7 +242,10 @@ async fn check_pull_and_backup(trial: &ConditionTest, bed: &Testbed, target: &No
         Ok((fs::read_to_string(file)?, output))
     };
     let backup = async || {
-        let output = admin.run_cli(&["backup", "manual"]).await?.require_success()?;
+        let output = admin
+            .run_cli(&["backup", "manual", "--allow-stale"])
+            .await?
+            .require_success()?;
         let content = admin
             .run_cli(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
             .await?

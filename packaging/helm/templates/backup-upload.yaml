@@ -4,8 +4,8 @@
 {{- $rclone := required $needsDefaults $upload.image }}
 {{- $scheme := ternary "https" "http" (eq (toString (.Values.env).RNACOS_HTTP_TLS_REQUIRED) "true") }}
 {{- $url := $upload.url | default (printf "%s://%s:8848" $scheme .Values.service.name) }}
-{{- /* Images before 0.8 do not know --require-current. */}}
-{{- $hasFlag := not (regexMatch ":v?0\\.[0-7]\\b" (include "rnacos.image" .)) }}
+{{- /* An image of the previous release needs --require-current to refuse a stale backup. */}}
+{{- $needsFlag := regexMatch ":v?0\\.9\\b" (include "rnacos.image" .) }}
 {{- $mounts := list (dict "name" "backup" "mountPath" "/backup") }}
 {{- if .Values.tls.secretName }}{{ $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}{{ end }}
 {{- $container := dict
@@ -43,7 +43,7 @@ spec:
             - name: backup
               image: {{ include "rnacos.image" . }}
               imagePullPolicy: {{ .Values.image.pullPolicy }}
-              command: [rnacos, backup, /backup/$(POD_NAME).backup, {{ if $hasFlag }}--require-current, {{ end }}--url, {{ quote $url }}]
+              command: [rnacos, backup, /backup/$(POD_NAME).backup, {{ if $needsFlag }}--require-current, {{ end }}--url, {{ quote $url }}]
               env:
                 - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
               {{- $container | nindent 14 }}

@@ -118,7 +118,7 @@ def all_values_are_rendered() -> None:
     job = objects["CronJob/shop-backup"]["spec"]["jobTemplate"]["spec"]["template"]
     assert job["metadata"]["labels"]["app"] != "shop", "the Services would select the pods of the job"
     assert job["spec"]["initContainers"][0]["command"][-1] == "https://nacos:8848"
-    assert "--require-current" in job["spec"]["initContainers"][0]["command"]
+    assert "--allow-stale" not in job["spec"]["initContainers"][0]["command"]
 
     # Prometheus would scrape a node twice if two Services matched.
     monitor = objects["ServiceMonitor/shop"]["spec"]

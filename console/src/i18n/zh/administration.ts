@@ -61,6 +61,7 @@ export const cluster: Record<string, string> = {
   'HTTP requests per second': '每秒 HTTP 请求',
   'Include password hashes and the token signing key. Without them, every user needs a new password after a restore.':
     '包含密码哈希和登录令牌的密钥。不包含时，恢复后每个用户都需要设置新密码。',
+  'Allow an outdated backup if this node has no quorum': '本节点没有多数派时，允许备份可能过时的数据',
   'Include users, permissions and the audit log': '包含用户、权限和审计日志',
   'This node is the leader. Writes are briefly delayed while the other nodes elect a new one.':
     '它是 Leader。其他节点会重新选主，期间写入会短暂延迟。',

@@ -24,9 +24,12 @@ pub(crate) struct BackupCommand {
     /// the remote registry used by `follow`. After a restore, each user needs a new password.
     #[arg(long)]
     pub(crate) without_secrets: bool,
-    /// Fail, and write no file, unless a quorum confirms that the node has all changes. Requires an output file.
+    /// Back up the node even if no quorum confirms that it has all changes.
     #[arg(long)]
-    pub(crate) require_current: bool,
+    pub(crate) allow_stale: bool,
+    /// The default. The backup jobs that pass this flag must not start to fail.
+    #[arg(long, hide = true, conflicts_with = "allow_stale")]
+    require_current: bool,
     #[command(flatten)]
     pub(crate) server: ConnectionArgs,
 }
@@ -71,7 +74,7 @@ pub(crate) struct RestoreCommand {
     #[arg(value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
     /// Publish the configs of the namespace with this ID to a running server, instead of creating a data directory.
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", value_parser = super::parse_non_blank)]
     pub(crate) configs_of: Option<String>,
     /// Restore only configs in this group.
     #[arg(short, long, value_name = "GROUP", requires = "configs_of")]

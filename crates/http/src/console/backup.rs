@@ -35,19 +35,22 @@ fn backup(call: Call<'_>) -> Result<HandlerOutput> {
         secrets: call.params.flag("secrets")?.unwrap_or(true),
     };
     call.services.operation.backups.check_for_corruption()?;
-    Ok(download(&call, scope))
+    download(&call, scope)
 }
 
-fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
+fn download(call: &Call<'_>, scope: BackupScope) -> Result<HandlerOutput> {
+    let allows_stale = call.params.flag("allowStale")?;
     let user = call.identity.name();
     let from = guard::trusted_client_ip(call.request);
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
-    HandlerOutput::deferred(async move { Ok(backup_file_reply(services, scope).await) })
+    Ok(HandlerOutput::deferred(async move {
+        let is_current = services.operation.backups.check_current(allows_stale).await?;
+        Ok(backup_file_reply(services, scope, is_current))
+    }))
 }
 
-async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply {
-    let is_current = services.operation.backups.is_node_up_to_date().await;
+fn backup_file_reply(services: Arc<Services>, scope: BackupScope, is_current: bool) -> Reply {
     let created = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!(
         "attachment;filename=rnacos-{}-{created}.backup",
@@ -122,5 +125,5 @@ fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
         users: true,
         secrets: true,
     };
-    Ok(download(&call, scope))
+    download(&call, scope)
 }

@@ -401,11 +401,13 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/backup" downloadBackup {
         Optional "secrets": bool, "Set to `false` to omit all secrets from the backup.";
         Optional "users": bool, "Set to `false` to omit users, their permissions and the audit log.";
+        Optional "allowStale": bool, "Set to `true` to get a backup even if no quorum confirms that the node has all changes.";
     } => Response::Media("application/octet-stream");
 
     /// Downloads a backup, as in r-nacos.
     Get "/rnacos/backup" downloadBackupWithToken {
         Required "token": String, "The value of `RNACOS_BACKUP_TOKEN`.";
+        Optional "allowStale": bool, "Set to `true` to get a backup even if no quorum confirms that the node has all changes.";
     } => Response::Media("application/octet-stream");
 
     /// Returns the settings and results of the automatic backups of this node.
