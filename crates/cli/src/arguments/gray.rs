@@ -18,7 +18,8 @@ pub(crate) struct GrayTarget {
     /// Publish a gray version for the gRPC clients with all these labels, separated by commas.
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) label: Option<String>,
-    /// Name of the gray version. Without another gray flag, replace the content of that version.
+    /// Name of the gray version, which is required to update a running one. Without another gray flag, replace only its
+    /// content.
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) gray: Option<String>,
     /// MD5 of the current stable version, to confirm that the file includes its changes.

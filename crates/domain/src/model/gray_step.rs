@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub enum GrayAction {
     /// Publishes a new gray version. Fails if the name is in use.
     Start,
-    /// Replaces the content or the rule of a gray version, or starts it if it does not exist.
+    /// Replaces the content or the rule of the gray version that the step names, or starts one that does not exist.
     #[default]
     Put,
     /// Adds clients to a gray release by percent.

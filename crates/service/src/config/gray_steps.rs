@@ -17,6 +17,7 @@ use domain::config::{GrayVersion, Removal, SelectedVersion};
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
 use domain::model::{Attributes, ConfigKey, Md5};
 use domain::proposal::PublishedVersion;
+use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// Plans one gray step against the config versions that were stored when it was requested.
@@ -179,6 +180,15 @@ impl StepPlanner<'_> {
         if step.action == GrayAction::Start && running.is_some() {
             return Err(Error::Invalid(format!(
                 "{config_name} already has a gray release named {}",
+                selection.name
+            )));
+        }
+        // A default name does not show that the caller knows the running release, which may be that of another user.
+        let is_unnamed_update =
+            step.action == GrayAction::Put && running.is_some() && step.gray_name.is_none();
+        if is_unnamed_update && configs.state.has_feature(Feature::ExplicitChoices) {
+            return Err(Error::Invalid(format!(
+                "{config_name} already has a gray release; end it, or update it with --gray {}",
                 selection.name
             )));
         }

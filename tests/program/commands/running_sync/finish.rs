@@ -65,12 +65,12 @@ fn gray_release_of_the_remote_registry_blocks_the_finish_until_it_is_imported() 
     migration.import();
 
     // The release is expanded, and keeps its content.
-    remote.run_ok("config put app.yaml two --ips 10.0.0.1,10.0.0.2");
+    remote.run_ok("config put app.yaml two --ips 10.0.0.1,10.0.0.2 --gray beta");
     migration.assert_blocked(&[item, "the rule differs"]);
     wait_for_status("the content or the rule differs");
     migration.import();
 
-    local.run_ok("config put app.yaml two --ips 10.0.0.3");
+    local.run_ok("config put app.yaml two --ips 10.0.0.3 --gray beta");
     local
         .run("follow finish")
         .assert_exit(0, "changed or stopped only in this cluster");
