@@ -364,3 +364,31 @@ test('a locked administrator is not offered for deletion, or as a contact', asyn
   assert.doesNotMatch(await newcomer.page.getByText(/^Ask an administrator/).innerText(), /retired/);
   assert.deepEqual([...wrong, ...newcomer.wrong], []);
 });
+
+test('a user with API tokens is deleted after they are revoked or kept', async () => {
+  const TOKENS = '/v3/console/rnacos/access/tokens';
+  for (const [username, choice, remains] of [
+    ['leaver', 'Revoke the tokens', false],
+    ['mover', 'Keep the tokens', true],
+  ]) {
+    await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+    await at.server.ask('POST', '/v3/console/rnacos/access/administrators', { username });
+    const login = await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD });
+    const { accessToken } = JSON.parse(login.text);
+    await at.server.call('POST', TOKENS, { name: `by-${username}`, role: 'jobs' }, { accessToken });
+    await at.server.ask('DELETE', '/v3/auth/role', { role: 'ROLE_ADMIN', username });
+
+    const { page, wrong } = await visit(at, `access?username=${username}`);
+    await page.getByRole('button', { name: 'Delete…' }).click();
+    await page.getByText(`API tokens that this user has created: by-${username}`).waitFor();
+    await page.getByLabel(choice).check();
+    await confirm(page, `Delete ${username}`);
+    await page.getByText('No matching users').waitFor();
+    const tokens = await at.server.ask('GET', TOKENS);
+    assert.equal(
+      tokens.some(token => token.name === `by-${username}`),
+      remains,
+    );
+    assert.deepEqual(wrong, []);
+  }
+});

@@ -59,7 +59,13 @@ pub(crate) async fn run_user_command(
             ..
         } => LocalCommand::ChangePassword { user, hash },
         UserCommand::ResetPassword { user, .. } => LocalCommand::ResetPassword { user, hash },
-        UserCommand::Delete { user } => LocalCommand::DeleteUser { user },
+        UserCommand::Delete {
+            user,
+            keep_api_tokens,
+        } => LocalCommand::DeleteUser {
+            user,
+            keep_api_tokens,
+        },
         UserCommand::Lock { user } => LocalCommand::LockUser { user, locked: true },
         UserCommand::Unlock { user } => LocalCommand::LockUser { user, locked: false },
         UserCommand::List => LocalCommand::Users,
@@ -100,9 +106,10 @@ pub(crate) async fn run_role_command(
     let request = match command {
         RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
         // The node would delete the whole role, as if no user were specified.
-        RoleCommand::Remove { user: Some(user), .. } if user.is_empty() => {
+        RoleCommand::Remove { user: Some(user), .. } if user.trim().is_empty() => {
             return Err(Failure::Failed(
-                "the user name is empty; omit it to delete the role and its permissions".to_owned(),
+                "the user name is empty; to delete the role and its permissions, pass --all instead"
+                    .to_owned(),
             ));
         }
         RoleCommand::Remove { role, user, .. } => LocalCommand::Unbind { role, user },

@@ -61,6 +61,9 @@ pub enum LocalCommand {
     DeleteUser {
         /// Name of the user.
         user: String,
+        /// Whether the API tokens that the user has created may stay valid.
+        #[serde(default)]
+        keep_api_tokens: bool,
     },
     /// Lock or unlock a user.
     LockUser {

@@ -250,10 +250,16 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
+/// DELETE `/users`: with `keepApiTokens=true`, the API tokens that the user has created do not prevent the deletion.
 fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
+    let keep_api_tokens = call.params.flag("keepApiTokens")?.unwrap_or(false);
     await_change_and_reply(call, "delete user ok!", move |services, caller| async move {
-        services.access.accounts.delete_user(&user, &caller).await
+        services
+            .access
+            .accounts
+            .delete_user(&user, keep_api_tokens, &caller)
+            .await
     })
 }
 

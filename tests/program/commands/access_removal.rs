@@ -94,7 +94,7 @@ fn deleted_role_takes_its_api_tokens_along() {
     let server = TestServer::start();
     server.add_user("deploy", "prod:*:*", "rw");
     let token = create_api_token(&server, &server.token, "contractor", "of-deploy");
-    let removal = server.run("role remove of-deploy");
+    let removal = server.run("role remove of-deploy --all");
     removal.assert_exit(0, "revoked the API tokens of role of-deploy: contractor");
     server.run_ok("role add of-deploy deploy");
     server.run_ok("permission grant of-deploy public:*:* rw");
@@ -103,7 +103,7 @@ fn deleted_role_takes_its_api_tokens_along() {
     // A refused deletion revokes nothing.
     let token = create_api_token(&server, &server.token, "root", "ROLE_ADMIN");
     server
-        .run("role remove ROLE_ADMIN")
+        .run("role remove ROLE_ADMIN --all")
         .assert_exit(1, "last administrator");
     assert!(can_publish(&server, &token));
 }
@@ -141,13 +141,44 @@ fn off_boarding_names_remaining_tokens_and_failing_schedules() {
         .run("role remove ROLE_ADMIN ann")
         .assert_exit(0, "until you revoke them: pipeline");
     server
-        .run("user delete ann")
+        .run("user delete ann --keep-api-tokens")
         .assert_exit(0, "until you revoke them: pipeline");
 
     let warnings = warnings_of(&server, "DELETE", &format!("{TOKENS_PATH}?name=pipeline"));
     assert!(warnings.ends_with(&format!("again: {by_pipeline}")), "{warnings}");
     let warnings = server.run("config proposals").stderr;
     assert_eq!(warnings.matches("so it will fail").count(), 2, "{warnings}");
+}
+
+#[test]
+fn user_is_deleted_only_if_its_api_tokens_are_revoked_or_kept() {
+    let server = TestServer::start();
+    for (name, is_remote, keeps) in [("ann", false, false), ("bob", true, false), ("eve", true, true)] {
+        let login = server.add_user(name, "public:*:*", "r");
+        server.run_ok(&format!("role add ROLE_ADMIN {name}"));
+        let token = create_api_token(&server, &login, &format!("by-{name}"), "ROLE_ADMIN");
+        server.run_ok(&format!("role remove ROLE_ADMIN {name}"));
+
+        let delete = format!("user delete {name}");
+        run(&server, is_remote, &delete).assert_exit(1, &format!("would stay valid: by-{name}"));
+        for path in ["/nacos/v1/auth/users", "/nacos/v3/auth/user"] {
+            let target = format!("{path}?username={name}");
+            let response = server
+                .node
+                .send_request_with_token(&server.token, "DELETE", &target);
+            assert!(response.body.contains("keepApiTokens=true"), "{response:?}");
+        }
+        run(&server, is_remote, &format!("user lock {name}")).assert_exit(0, "");
+
+        if keeps {
+            run(&server, is_remote, &format!("{delete} --keep-api-tokens")).assert_exit(0, "");
+        } else {
+            server.run_ok(&format!("token rm by-{name}"));
+            run(&server, is_remote, &delete).assert_exit(0, "");
+        }
+        assert!(!server.run_ok("user ls").contains(name));
+        assert_eq!(can_publish(&server, &token), keeps);
+    }
 }
 
 #[test]

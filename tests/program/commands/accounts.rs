@@ -58,7 +58,7 @@ fn deleting_role_of_token_only_revokes_token() {
     );
 
     let remove = format!(
-        "role remove mistyped --must-exist --url {} --token {}",
+        "role remove mistyped --all --must-exist --url {} --token {}",
         server.url(),
         server.token
     );

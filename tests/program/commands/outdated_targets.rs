@@ -183,7 +183,7 @@ fn finish_fails_while_revoked_access_remains() {
     let refusal = new.run("follow finish").assert_exit(1, "");
     assert!(refusal.contains("`rnacos role remove of-ann ann`"), "{refusal}");
 
-    new.run_ok("role remove of-ann");
+    new.run_ok("role remove of-ann --all");
     wait_until_blocking("the sync finishes", || new.run("follow finish").code == 0);
 }
 

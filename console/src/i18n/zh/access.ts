@@ -12,6 +12,10 @@ export const access: Record<string, string> = {
   'Anyone who can reach this server can read and change configs without logging in.':
     '任何能访问此服务器的人都无需登录即可读取和修改配置。',
   'Client authentication is enabled.': '客户端鉴权已开启。',
+  'API tokens that this user has created: {{names}}': '该用户创建的 API 令牌：{{names}}',
+  'Revoke the tokens': '撤销这些令牌',
+  'Keep the tokens': '保留这些令牌',
+  'Could not list the API tokens of this user.': '无法列出该用户的 API 令牌。',
   'Applications that log in as this user will be rejected.': '使用该用户登录的应用会立即被拒绝。',
   Assign: '分配',
   'Assign a role': '分配角色',

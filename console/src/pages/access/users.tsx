@@ -1,10 +1,10 @@
-// The list of users, and the dialogs that add one, delete one or set a password.
+// The list of users, and the dialogs that add one or set a password.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get, post, put, remove } from '../../api/requests';
+import { get, post, put } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -15,8 +15,8 @@ import { Field } from '../../ui/formField';
 import { Pager } from '../../ui/pager';
 import { SearchField, useFilters } from '../../ui/urlFilters';
 import { AccessFields, grantAccess, useGrantNotice } from './accessFields';
+import { DeleteUser } from './deleteUser';
 import { ADMINISTRATORS } from './grantDialogs';
-import { useLossText } from './removalImpact';
 import { NewPassword, PasswordFields, newPasswordOf, passwordFrom } from './passwordFields';
 import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, UnlinkedAccounts } from './loginSources';
 
@@ -31,7 +31,6 @@ export function Users() {
   const notify = useNotify();
   const grantNotice = useGrantNotice();
   const session = useSession();
-  const loss = useLossText();
   const [filter] = useFilters();
   const [dialog, setDialog] = useState<{ action: UserAction; user: string } | null>(null);
   const part = filter('username');
@@ -87,22 +86,7 @@ export function Users() {
         )}
       </Loaded>
       {dialog?.action === 'delete' && (
-        <FormDialog
-          title={t('Delete {{name}}?', { name: dialog.user })}
-          action={t('Delete {{name}}', { name: dialog.user })}
-          danger
-          onClose={close}
-          onDo={() => remove('v3/auth/user', { username: dialog.user }).then(refresh)}
-        >
-          <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
-          {isExternal(dialog.user) && (
-            <p className="bad">
-              {t(
-                'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.',
-              )}
-            </p>
-          )}
-        </FormDialog>
+        <DeleteUser user={dialog.user} isExternal={isExternal(dialog.user)} onClose={close} />
       )}
       {dialog?.action === 'add' && <NewUser onClose={close} />}
       {dialog?.action === 'grant' && (

@@ -38,10 +38,15 @@ pub(crate) enum UserCommand {
         password_stdin: bool,
     },
     /// Delete a user.
+    ///
+    /// Fails while API tokens that the user has created are valid. To end the logins of a user immediately, lock it.
     Delete {
         /// Name of the user.
         #[arg(id = "USER")]
         user: String,
+        /// Keep the API tokens that the user has created.
+        #[arg(long)]
+        keep_api_tokens: bool,
     },
     /// Lock a user, which ends its logins and prevents new ones.
     Lock {
@@ -87,13 +92,17 @@ pub(crate) enum RoleCommand {
         #[arg(id = "USER")]
         user: String,
     },
-    /// Remove a role from a user or, if no user is specified, delete the role and its permissions.
+    /// Remove a role from a user or, with --all, delete the role.
+    #[command(override_usage = "rnacos role remove [OPTIONS] <ROLE> <USER|--all>")]
     Remove {
         /// Name of the role.
         role: String,
         /// Name of the user.
-        #[arg(id = "USER")]
+        #[arg(id = "USER", required_unless_present = "all")]
         user: Option<String>,
+        /// Remove the role from all users, delete its permissions, and revoke its API tokens.
+        #[arg(long, conflicts_with = "USER")]
+        all: bool,
         #[command(flatten)]
         existence: super::MustExistFlag,
     },

@@ -90,7 +90,14 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
                 ("keepTokens", "true"),
             ],
         ),
-        LocalCommand::DeleteUser { user } => (Method::DELETE, USERS_PATH, vec![("username", user)]),
+        LocalCommand::DeleteUser {
+            user,
+            keep_api_tokens,
+        } => {
+            let mut params = vec![("username", user.as_str())];
+            params.extend(keep_api_tokens.then_some(("keepApiTokens", "true")));
+            (Method::DELETE, USERS_PATH, params)
+        }
         LocalCommand::LockUser { user, locked } => {
             let locked = if *locked { "true" } else { "false" };
             (
@@ -136,7 +143,7 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
 /// reports as a plain success.
 async fn check_existence(command: &LocalCommand, client: &mut Client) -> client::Result<Option<String>> {
     let exists = match command {
-        LocalCommand::DeleteUser { user } | LocalCommand::LockUser { user, .. } => {
+        LocalCommand::DeleteUser { user, .. } | LocalCommand::LockUser { user, .. } => {
             return Ok((!users(client).await?.contains(user)).then(|| format!("user {user} not found")));
         }
         LocalCommand::Unbind { role, user: None } => {

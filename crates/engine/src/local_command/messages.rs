@@ -12,7 +12,7 @@ impl LocalCommand {
                 format!("changed the password of user {user}; existing logins stay valid until they expire")
             }
             Self::AddUser { user, .. } => format!("created user {user}"),
-            Self::DeleteUser { user } => format!("deleted user {user}"),
+            Self::DeleteUser { user, .. } => format!("deleted user {user}"),
             Self::LockUser { user, locked: true } => format!("locked user {user}"),
             Self::LockUser { user, locked: false } => format!("unlocked user {user}"),
             Self::Bind { role, user } => format!("assigned role {role} to user {user}"),

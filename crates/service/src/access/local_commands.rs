@@ -51,9 +51,12 @@ impl Access {
                 let hash = PasswordHash::from_stored_hash(hash);
                 accounts.create_user_with_hash(user, hash, &caller).await?.into()
             }
-            LocalCommand::DeleteUser { user } => {
+            LocalCommand::DeleteUser {
+                user,
+                keep_api_tokens,
+            } => {
                 self.require_user(user)?;
-                accounts.delete_user(user, &caller).await?
+                accounts.delete_user(user, *keep_api_tokens, &caller).await?
             }
             LocalCommand::LockUser { user, locked } => {
                 self.require_user(user)?;

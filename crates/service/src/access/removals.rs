@@ -15,6 +15,7 @@ use domain::access::{
     patterns_overlap, token_name_of,
 };
 use domain::proposal::EMERGENCY_ROLE;
+use domain::state::Feature;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -34,13 +35,29 @@ impl Accounts {
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
     ///
     /// # Errors
-    /// The user is an administrator, or the Raft write fails.
-    pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<AccessChange> {
+    /// The user is an administrator, has created valid API tokens and `keep_api_tokens` is false, or the Raft write fails.
+    pub async fn delete_user(
+        &self,
+        user: &str,
+        keep_api_tokens: bool,
+        caller: &Caller,
+    ) -> Result<AccessChange> {
         let before = self.current_directory().await?;
         if before.has_binding(user, ADMINISTRATOR_ROLE) {
             return Err(Error::Invalid(format!("cannot delete admin: {user}")));
         }
         let stored = before.user(user);
+        if stored.is_some()
+            && !keep_api_tokens
+            && self.state.has_feature(Feature::ExplicitChoices)
+            && let Some(names) = valid_token_names(&before, |creator| creator == user)
+        {
+            return Err(Error::Invalid(format!(
+                "user {user} has created API tokens that would stay valid: {names}; revoke them first, or pass \
+                 --keep-api-tokens (keepApiTokens=true)"
+            )));
+        }
+
         let is_external = stored.is_some_and(|stored| stored.external.is_some());
         let edit = stored.map(|_| DirectoryEdit::DeleteUser(user.into()));
         let remaining = |after: &Directory| RemainingAccess {
@@ -262,14 +279,18 @@ fn created_tokens_warning(directory: &Directory, user: &str) -> Option<String> {
 
 /// Names the unexpired API tokens whose creator is the user or API token `name`.
 fn tokens_warning(directory: &Directory, name: &str, is_creator: impl Fn(&str) -> bool) -> Option<String> {
+    let names = valid_token_names(directory, is_creator)?;
+    Some(format!(
+        "the API tokens that {name} has created stay valid until you revoke them: {names}"
+    ))
+}
+
+fn valid_token_names(directory: &Directory, is_creator: impl Fn(&str) -> bool) -> Option<String> {
     let now_ms = clock::wall_ms();
     let created = directory
         .tokens()
         .filter(|(_, token)| is_creator(&token.creator) && token.expires_ms > now_ms);
-    let names = name_list(created.map(|(token_name, _)| token_name))?;
-    Some(format!(
-        "the API tokens that {name} has created stay valid until you revoke them: {names}"
-    ))
+    name_list(created.map(|(token_name, _)| token_name))
 }
 
 /// Names the roles of a user that grant some of the access of the role `removed`.
