@@ -56,9 +56,13 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             id,
             mode,
             except,
+            no_exceptions,
             server,
         } => match mode {
-            Some(mode) => set_syntax_check(writer(server, id).await?, id, mode, except).await,
+            Some(mode) => {
+                let exceptions = (*no_exceptions || !except.is_empty()).then_some(except.as_slice());
+                set_syntax_check(writer(server, id).await?, id, mode, exceptions).await
+            }
             None => show_syntax_check(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Keys {
@@ -82,7 +86,9 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => match count {
             Some(count) => {
-                set_approvals(writer(server, id).await?, id, *count, (of_group, of_name), more).await
+                let group = of_group.as_deref().unwrap_or_default();
+                let name = of_name.as_deref().unwrap_or_default();
+                set_approvals(writer(server, id).await?, id, *count, (group, name), more).await
             }
             None => show_approval_rules(reader(server, id).await?, id).await,
         },
@@ -200,8 +206,14 @@ async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     Ok(Output::table(false, &rules, ["DATA ID", "SYNTAX ERRORS"], &rows))
 }
 
-async fn set_syntax_check(mut context: Context, id: &str, mode: &str, except: &[String]) -> CommandResult {
-    let patterns = except.iter().map(|one| {
+/// Without `exceptions`, the server keeps the stored ones.
+async fn set_syntax_check(
+    mut context: Context,
+    id: &str,
+    mode: &str,
+    exceptions: Option<&[String]>,
+) -> CommandResult {
+    let patterns = exceptions.unwrap_or_default().iter().map(|one| {
         let (pattern, mode) = one
             .rsplit_once('=')
             .ok_or_else(|| Failure::Failed(format!("invalid argument {one}: expected PATTERN=MODE")))?;
@@ -210,7 +222,8 @@ async fn set_syntax_check(mut context: Context, id: &str, mode: &str, except: &[
     let patterns = patterns.collect::<Result<Vec<_>, Failure>>()?;
     context.confirm_write(&format!("set the syntax check mode of namespace {id} to {mode}"))?;
     let patterns = json!(patterns).to_string();
-    let params = [("namespaceId", id), ("mode", mode), ("patterns", &patterns)];
+    let mut params = vec![("namespaceId", id), ("mode", mode)];
+    params.extend(exceptions.map(|_| ("patterns", patterns.as_str())));
     context
         .client
         .request_extension(Method::PUT, SYNTAX_CHECK_API_PATH, &params)

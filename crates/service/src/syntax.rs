@@ -8,14 +8,15 @@ use zeroize::Zeroizing;
 
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::documents::SettingsDocumentStore;
+use super::base::documents::{SettingsDocumentStore, parse_document};
 use super::namespace::Namespaces;
 use crate::base::blocking::{read_storage, run_blocking};
 use domain::config::{Publish, VersionSelector};
+use domain::kinds::document::DocumentSnapshot;
 use domain::model::{Attributes, NamespaceId, validate};
 use domain::secret::reference;
 use domain::state::Reader;
-use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
+use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rule, Rules};
 use engine::error::{Error, Result};
 
 /// Content up to this size is checked on the request's thread, because the handover to another thread would cost more.
@@ -57,25 +58,40 @@ impl SyntaxChecker {
         Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
     }
 
-    /// Replaces the syntax check rules of a namespace, even if the stored ones cannot be read.
+    /// Sets the syntax check rules of a namespace. Without `patterns`, the stored ones are kept. Rules that cannot be
+    /// read are replaced, because nothing else could repair them.
     ///
     /// # Errors
     /// There are too many patterns, or the Raft write fails.
-    pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
+    pub async fn set_rules(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        mode: Mode,
+        patterns: Option<&[Rule]>,
+    ) -> Result<()> {
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
-        if rules.patterns.len() > PATTERNS_MAX {
+        let new_patterns = patterns.unwrap_or_default();
+        if new_patterns.len() > PATTERNS_MAX {
             return Err(Error::Invalid(format!(
                 "at most {PATTERNS_MAX} syntax check patterns can be set per request"
             )));
         }
-        let mut patterns = rules.patterns.iter().map(|rule| &rule.data_id);
-        if let Some(pattern) = patterns.find(|pattern| !validate::is_config_name_pattern(pattern)) {
+        let mut data_ids = new_patterns.iter().map(|rule| &rule.data_id);
+        if let Some(pattern) = data_ids.find(|pattern| !validate::is_config_name_pattern(pattern)) {
             return Err(impossible_pattern_error(pattern));
         }
-        self.documents
-            .update::<Rules>(caller, namespace, |_| Ok(Some(rules.clone())))
-            .await
+
+        let change = |stored: &DocumentSnapshot| {
+            let patterns = match (patterns, parse_document::<Rules>(stored)) {
+                (Some(patterns), _) => patterns.to_vec(),
+                (None, Ok(Some(stored))) => stored.patterns,
+                (None, Ok(None) | Err(_)) => Vec::new(),
+            };
+            Ok(Some(Rules { mode, patterns }))
+        };
+        self.documents.update::<Rules>(caller, namespace, change).await
     }
 
     /// Checks content according to the rules of its namespace. `is_copy` means that applications elsewhere already use

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueHint};
 
 use super::release_options::ReleaseModeFlags;
@@ -44,7 +43,7 @@ pub(crate) struct ChangeFlags {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DeleteOptions {
     /// Delete only this version.
-    #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "VERSION", value_parser = super::parse_non_blank)]
     pub(crate) release: Option<String>,
     /// Delete only old versions. Keeps this many of the newest versions, the version marked as latest, labelled
     /// and rolled-back versions, and the draft.
@@ -100,7 +99,7 @@ pub(crate) enum McpOrAgentCommand {
         /// Name of the MCP server or agent.
         name: String,
         /// Version to mark.
-        #[arg(value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
+        #[arg(value_name = "VERSION", value_parser = super::parse_non_blank)]
         release: String,
         #[command(flatten)]
         way: ChangeFlags,
@@ -112,7 +111,7 @@ pub(crate) enum McpOrAgentCommand {
         /// Name of the MCP server or agent.
         name: String,
         /// Delete only this version.
-        #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
+        #[arg(long, value_name = "VERSION", value_parser = super::parse_non_blank)]
         release: Option<String>,
         #[command(flatten)]
         existence: super::MustExistFlag,

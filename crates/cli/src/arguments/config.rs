@@ -460,7 +460,7 @@ pub(crate) struct UndoCommand {
     #[arg(value_name = "NAMESPACE", required_unless_present = "release")]
     pub(crate) namespace: Option<String>,
     /// Revert the most recent release that has this message.
-    #[arg(short, long, value_name = "TEXT", required_unless_present = "release")]
+    #[arg(short, long, value_name = "TEXT", required_unless_present = "release", value_parser = super::parse_non_blank)]
     pub(crate) message: Option<String>,
     /// ID of the release, from `rnacos config history`.
     #[arg(long, value_name = "ID", conflicts_with = "message")]

@@ -42,10 +42,10 @@ pub(crate) enum LimitCommand {
 #[command(group = ArgGroup::new("figures").required(true).multiple(true))]
 pub(crate) struct ClientLimitArgs {
     /// Client IP address, or a CIDR range such as 10.0.7.0/24.
-    #[arg(long, value_name = "NETWORK", group = "whom")]
+    #[arg(long, value_name = "NETWORK", group = "whom", value_parser = super::parse_non_blank)]
     pub(crate) address: Option<String>,
     /// Username of the clients, or the name of their API token.
-    #[arg(long, value_name = "NAME", group = "whom")]
+    #[arg(long, value_name = "NAME", group = "whom", value_parser = super::parse_non_blank)]
     pub(crate) of_user: Option<String>,
     /// Maximum number of requests per second.
     #[arg(long, value_name = "NUMBER", group = "figures")]

@@ -191,8 +191,12 @@ pub(crate) enum NamespaceCommand {
         #[arg(value_parser = ["off", "warn", "refuse"])]
         mode: Option<String>,
         /// Override the mode for matching Data IDs, for example `*.xml=off`. Can be repeated; the first match applies.
+        /// Replaces all earlier exceptions, which are otherwise kept.
         #[arg(long, value_name = "PATTERN=MODE", requires = "mode")]
         except: Vec<String>,
+        /// Remove all exceptions.
+        #[arg(long, requires = "mode", conflicts_with = "except")]
+        no_exceptions: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -222,11 +226,11 @@ pub(crate) enum NamespaceCommand {
         /// Number of approvals required from other users.
         count: Option<u32>,
         /// Apply only to configs in this group; `*` matches any string. Use `prompt` or `skill` for prompts or skills.
-        #[arg(long, value_name = "GROUP", default_value = "", hide_default_value = true)]
-        of_group: String,
+        #[arg(long, value_name = "GROUP", value_parser = super::parse_non_blank)]
+        of_group: Option<String>,
         /// Apply only to configs with this Data ID; `*` matches any string.
-        #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
-        of_name: String,
+        #[arg(long, value_name = "NAME", value_parser = super::parse_non_blank)]
+        of_name: Option<String>,
         #[command(flatten)]
         more: ApprovalRuleOptions,
         #[command(flatten)]
@@ -297,8 +301,8 @@ pub(crate) struct ApprovalRuleOptions {
     #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
     pub(crate) with_ai: bool,
     /// Accept approvals only from users with this role, so that the account of an application cannot approve. Approvers
-    /// still need write permission. If omitted, the rule keeps its role; `''` removes it. Changing or removing the role
-    /// relaxes the rule.
+    /// still need write permission. A new rule needs a role, or `'*'` for every account with write permission. An
+    /// existing rule keeps its role if this is omitted. Changing or removing the role relaxes the rule.
     #[arg(long, value_name = "ROLE", requires = "count")]
     pub(crate) approver_role: Option<String>,
     /// Submit the approval rule as a proposal, with this reason. Relaxing a rule requires approval from other

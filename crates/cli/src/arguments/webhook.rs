@@ -90,9 +90,9 @@ pub(crate) struct WebhookOptions {
     #[arg(long, value_name = "NAMESPACE")]
     pub(crate) of_namespace: Option<String>,
     /// Limit config and service events to this group; `*` matches any string.
-    #[arg(long, value_name = "GROUP")]
+    #[arg(long, value_name = "GROUP", value_parser = super::parse_non_blank)]
     pub(crate) of_group: Option<String>,
     /// Limit config and service events to this Data ID or service name; `*` matches any string.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = super::parse_non_blank)]
     pub(crate) of_name: Option<String>,
 }

@@ -131,7 +131,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE_PARAMETERS] {
         Required "mode": syntax::Mode, "What to do when a config with a syntax error is published.";
         Optional "patterns": JsonEncoded<Vec<syntax::Rule>>,
-            "A JSON array of Data ID patterns that override the syntax check mode.";
+            "A JSON array of Data ID patterns that override the syntax check mode. If omitted, the stored ones are kept.";
     } => v3_json::<bool>();
 
     /// Lists the secrets of a namespace, without their values.

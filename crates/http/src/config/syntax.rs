@@ -6,7 +6,7 @@ use crate::handler_output::HandlerOutput;
 use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
-use domain::syntax::{Mode, Rules};
+use domain::syntax::{Mode, Rule};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -32,17 +32,17 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Sets the syntax check `mode` of a namespace, which is `off`, `warn` or `refuse`. `patterns` is a JSON list
-/// of exceptions such as `[{"dataId":"*.xml","mode":"off"}]`.
+/// of exceptions such as `[{"dataId":"*.xml","mode":"off"}]`. Without it, the stored exceptions are kept.
 fn set(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
     let mode = call.params.required("mode")?;
+    let mode = Mode::from_name(mode)
+        .ok_or_else(|| Error::Invalid(format!("invalid mode '{mode}': expected off, warn or refuse")))?;
     let patterns = call.params.get("patterns").filter(|text| !text.trim().is_empty());
-    let rules = Rules {
-        mode: Mode::from_name(mode)
-            .ok_or_else(|| Error::Invalid(format!("invalid mode '{mode}': expected off, warn or refuse")))?,
-        patterns: serde_json::from_str(patterns.unwrap_or("[]"))
-            .map_err(|error| Error::Invalid(format!("patterns must be a JSON array: {error}")))?,
-    };
+    let patterns: Option<Vec<Rule>> = patterns
+        .map(serde_json::from_str)
+        .transpose()
+        .map_err(|error| Error::Invalid(format!("patterns must be a JSON array: {error}")))?;
     let services = Arc::clone(call.services);
     let caller = call.caller();
     call.await_and_reply_success(
@@ -51,7 +51,7 @@ fn set(call: Call<'_>) -> Result<HandlerOutput> {
                 .configs
                 .releases
                 .syntax
-                .set_rules(&caller, &namespace, &rules)
+                .set_rules(&caller, &namespace, mode, patterns.as_deref())
                 .await
         },
         true,
