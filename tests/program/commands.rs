@@ -24,6 +24,7 @@ mod migration;
 mod mistyped_targets;
 mod nacos_replacement;
 mod names;
+mod omitted_arguments;
 mod outdated_changes;
 mod outdated_targets;
 mod parent_namespaces;

@@ -139,7 +139,7 @@ fn approval_rule_applies_to_rotation() {
         site.create_application_user(),
         site.create_user("reviewer", &["prod:*:* rw"]),
     );
-    site.admin("namespace approvals prod 1", "");
+    site.admin("namespace approvals prod 1 --approver-role *", "");
     site.assert_rejected(&site.admin, "secret set db -n prod", "second", "approve");
     assert_eq!(
         site.json("secret ls -n prod", "")[0]["versions"]

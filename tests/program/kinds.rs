@@ -202,7 +202,9 @@ async fn approval_rules_apply_to_declared_object_types() {
         }
         let rules: Vec<_> = groups
             .iter()
-            .map(|group| format!("%7B%22groupName%22:%22{group}%22,%22approvals%22:1%7D"))
+            .map(|group| {
+                format!("%7B%22groupName%22:%22{group}%22,%22approvals%22:1,%22approverRole%22:%22*%22%7D")
+            })
             .collect();
         let set = format!(
             "PUT /v3/console/rnacos/approvals?namespaceId={SOURCE_NAMESPACE}&rules=%5B{}%5D",

@@ -66,7 +66,7 @@ async fn every_command_supports_every_publish_mode() {
         "config put a old -n prod",
         "config pull copy -n prod",
         "backup all.backup",
-        "namespace approvals prod 1",
+        "namespace approvals prod 1 --approver-role *",
     ] {
         me.run(command);
     }

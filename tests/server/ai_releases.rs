@@ -157,7 +157,10 @@ async fn direct_endpoint_changes_only_on_commit() {
     );
     let rules = [
         ("namespaceId", "public"),
-        ("rules", r#"[{"groupName":"mcp-server","approvals":1}]"#),
+        (
+            "rules",
+            r#"[{"groupName":"mcp-server","approvals":1,"approverRole":"*"}]"#,
+        ),
     ];
     admin
         .request_data("PUT", "/nacos/v3/console/rnacos/approvals", &rules)

@@ -136,7 +136,7 @@ fn assert_contains(text: &str, part: &str) {
 async fn wildcard_rule_skips_only_what_applications_write() {
     let site = Site::start().await;
     assert_eq!(site.publish("agent", "settings", &[]).await, 200);
-    let output = site.run(&site.admin, "namespace approvals public 1");
+    let output = site.run(&site.admin, "namespace approvals public 1 --approver-role *");
     assert_contains(&output, "Dubbo metadata: dubbo/");
     assert_contains(&output, "--approver-role");
     assert_contains(&output, "role add ROLE_EMERGENCY");
@@ -188,7 +188,10 @@ async fn wildcard_rule_skips_only_what_applications_write() {
         403
     );
 
-    site.run(&site.admin, "namespace approvals public 1 --of-group dubbo");
+    site.run(
+        &site.admin,
+        "namespace approvals public 1 --of-group dubbo --approver-role *",
+    );
     assert_eq!(site.publish("dubbo", definition, &[]).await, 403);
     assert!(
         !site
@@ -201,7 +204,9 @@ async fn wildcard_rule_skips_only_what_applications_write() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_writes_of_applications_are_listed_and_do_not_block_the_switch() {
     let site = Site::start_with(&[("RNACOS_ENABLE_OPEN_API_AUTH", "observe")]).await;
-    site.set_rules(json!([{"approvals": 1}])).await.assert_ok();
+    site.set_rules(json!([{"approvals": 1, "approverRole": "*"}]))
+        .await
+        .assert_ok();
 
     assert_eq!(site.publish("g", "by-http", &[]).await, 403);
     let removal = site
@@ -243,9 +248,43 @@ async fn rejected_writes_of_applications_are_listed_and_do_not_block_the_switch(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_rule_must_name_its_approver_role() {
+    const REFUSAL: &str = "must name its approver role";
+    let site = Site::start().await;
+    let without_roles = [
+        json!([{"approvals": 1}]),
+        json!([{"approvals": 1, "approverRole": ""}]),
+    ];
+    for rules in without_roles {
+        assert_contains(&site.set_rules(rules).await.body, REFUSAL);
+    }
+    for flags in ["", " --approver-role=", " --with-ai", " --propose why"] {
+        let output = site.try_run(&site.admin, &format!("namespace approvals public 1{flags}"));
+        assert!(!output.status.success(), "{flags}");
+        assert_contains(&combined_output(&output), REFUSAL);
+    }
+    assert_eq!(site.stored_rules().await, json!([]));
+
+    site.run(&site.admin, "namespace approvals public 1 --approver-role *");
+    site.run(&site.admin, "namespace approvals public 2");
+    site.run(
+        &site.admin,
+        "namespace approvals public 1 --of-group db --approver-role dba",
+    );
+    let expected = json!([
+        {"groupName": "", "dataId": "", "approvals": 2},
+        {"groupName": "db", "dataId": "", "approvals": 1, "approverRole": "dba"},
+    ]);
+    assert_eq!(site.stored_rules().await, expected);
+    site.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_members_of_the_approver_role_approve() {
     let site = Site::start().await;
-    site.set_rules(json!([{"approvals": 1}])).await.assert_ok();
+    site.set_rules(json!([{"approvals": 1, "approverRole": "*"}]))
+        .await
+        .assert_ok();
     let id = &site.propose(&site.ann, &["g"], "1", "").await["id"];
     site.act(&site.app, "approve", id).await.assert_ok();
 
@@ -284,7 +323,7 @@ async fn each_rule_needs_approvals_of_its_own_role() {
     let rules = json!([
         {"groupName": "web", "approvals": 1, "approverRole": "ops"},
         {"groupName": "db", "approvals": 1, "approverRole": "dba"},
-        {"approvals": 1},
+        {"approvals": 1, "approverRole": "*"},
     ]);
     site.set_rules(rules).await.assert_ok();
 
@@ -322,7 +361,7 @@ async fn approver_role_is_kept_unless_its_removal_is_approved() {
         "{rules}"
     );
 
-    for role in ["", "of-app"] {
+    for role in ["", "*", "of-app"] {
         let mut relaxed = rules.clone();
         relaxed[0]["approverRole"] = role.into();
         let preview = site.server.get(RULES_PATH).token(&site.admin);
@@ -338,7 +377,7 @@ async fn approver_role_is_kept_unless_its_removal_is_approved() {
     assert_contains(&rejection, "the role ROLE_EMERGENCY is missing");
     site.assign_role("ROLE_EMERGENCY", "nacos").await;
     assert_contains(&site.run(&site.admin, relax), "1 approval by the role ops");
-    site.run(&site.admin, &format!("{relax} --approver-role="));
+    site.run(&site.admin, &format!("{relax} --approver-role=*"));
     let rules = site.stored_rules().await;
     let wildcard = rules
         .as_array()

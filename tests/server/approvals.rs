@@ -20,7 +20,7 @@ use support::test_server::TestServer;
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
 const SERVER_IDENTITY_HEADER: (&str, &str) = ("X-Automation", "a secret of some length");
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
-const ENCODED_APPROVAL_RULE: &str = "%5B%7B%22approvals%22%3A1%7D%5D";
+const ENCODED_APPROVAL_RULE: &str = "%5B%7B%22approvals%22%3A1%2C%22approverRole%22%3A%22*%22%7D%5D";
 
 /// Config and namespace routes that do not change any data that clients read.
 const EXEMPT_ROUTES: [&str; 18] = [

@@ -12,7 +12,7 @@ use support::test_server::TestServer;
 
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
 const APPROVAL_RULES_PATH: &str = "/v3/console/rnacos/approvals";
-const ONE_APPROVAL_RULE_PARAMS: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
+const ONE_APPROVAL_RULE_PARAMS: &str = "rules=%5B%7B%22approvals%22%3A1%2C%22approverRole%22%3A%22*%22%7D%5D";
 
 struct Client<'a>(&'a TestServer, String);
 
@@ -93,8 +93,9 @@ async fn setting_approval_rule_reports_its_effects() {
     );
     assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
     assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
-    let mistyped =
-        format!("{APPROVAL_RULES_PATH}?rules=%5B%7B%22approvals%22:1,%22dataId%22:%22a.yml%22%7D%5D");
+    let mistyped = format!(
+        "{APPROVAL_RULES_PATH}?rules=%5B%7B%22approvals%22:1,%22approverRole%22:%22*%22,%22dataId%22:%22a.yml%22%7D%5D"
+    );
     let preview = admin.send_ok("GET", &mistyped).await;
     assert_eq!(preview["unmatchedRules"][0]["dataId"], "a.yml");
     admin.send_ok("PUT", &rule).await;

@@ -185,7 +185,7 @@ impl Run {
         let rules = self
             .model
             .protected
-            .map(|(_, name)| json!({"groupName": "", "dataId": name, "approvals": 1}));
+            .map(|(_, name)| json!({"groupName": "", "dataId": name, "approvals": 1, "approverRole": "*"}));
         let rules = String::from_iter(form_urlencoded::byte_serialize(
             json!(rules.as_slice()).to_string().as_bytes(),
         ));

@@ -261,7 +261,7 @@ test('Activity respects read permissions and labels emergencies and settings cha
   page.on('response', answer => answer.status() === 403 && refused.push(answer.url()));
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
     namespaceId: 'prod',
-    rules: JSON.stringify([{ groupName: '*', dataId: '*', approvals: 1 }]),
+    rules: JSON.stringify([{ groupName: '*', dataId: '*', approvals: 1, approverRole: '*' }]),
   });
   const change = {
     namespaceId: 'prod',

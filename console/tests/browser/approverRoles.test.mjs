@@ -33,6 +33,12 @@ test('the editor leads to an approver role, keeps it, and treats its removal as 
   await dialog.getByText(/^Metadata that Dubbo writes: dubbo\//).waitFor();
   await dialog.getByText('Prompts and skills: prompt/*, skill/*').waitFor();
   await looksGood(page, 'rule-without-role');
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await dialog
+    .getByRole('alert')
+    .getByText(/must name its approver role/)
+    .waitFor();
+  await dialog.getByLabel('Approver role').fill('*');
   await confirm(page, 'Save');
   await page.getByText(hint).waitFor();
 
@@ -52,7 +58,7 @@ test('the editor leads to an approver role, keeps it, and treats its removal as 
   assert.deepEqual([...new Set((await rulesOf('prod')).map(rule => rule.approverRole))], ['reviewers']);
 
   await page.getByRole('button', { name: 'Edit rule…' }).click();
-  await dialog.getByLabel('Approver role').first().fill('');
+  await dialog.getByLabel('Approver role').first().fill('*');
   await dialog.getByRole('button', { name: 'Relax rule…' }).click();
   await confirm(page, 'Propose');
   const ruleFor = title => page.getByRole('region', { name: title }).getByText('All configs').innerText();

@@ -86,6 +86,7 @@ test('namespace settings are editable on a phone, and read-only for a reader', a
   await dialog.getByText(/^Not enough approvers: this rule requires 3 users/).waitFor();
   await looksGood(page, 'rule-phone');
   await dialog.getByLabel('Required approvals').selectOption('1');
+  await dialog.getByLabel('Approver role').fill('*');
   await dialog.getByRole('button', { name: 'Require approval for the AI registry too' }).click();
   await dialog.getByRole('button', { name: 'Require approval for the AI registry too' }).waitFor({ state: 'detached' });
   await confirm(page, 'Save');
@@ -184,6 +185,7 @@ test('namespaces with one name show their IDs, and rules that match nothing are 
   await page.getByText('The operation failed.').waitFor();
 
   await page.getByRole('button', { name: 'Add rule…' }).click();
+  await dialog.getByLabel('Approver role').fill('*');
   await dialog.getByLabel('Data ID').fill('k1.yaml');
   await dialog.getByText('No existing config matches this rule.').waitFor();
   await dialog.getByLabel('Data ID').fill('k1.yaml, k2.yaml');

@@ -215,7 +215,7 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:config/*', action: 'rw' });
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
     namespaceId: 'public',
-    rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1 }]),
+    rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1, approverRole: '*' }]),
   });
   const body = JSON.stringify({
     reason: 'More room for the sale',

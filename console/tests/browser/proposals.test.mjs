@@ -71,7 +71,7 @@ test('an approval rule requires approval by another user before publishing', asy
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:*', action: 'rw' });
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
     namespaceId: 'public',
-    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1, approverRole: '*' }]),
   });
   const mei = await openPage(at.browser, at.server.address);
   await mei.page.goto(`${at.server.address}/nacos/`);
@@ -148,7 +148,7 @@ test('an approver decides on the revision that was shown, although the author re
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'guarded-pool.yaml', type: 'yaml' };
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
     namespaceId: 'public',
-    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1, approverRole: '*' }]),
   });
   const propose = await author('rita');
   const id = await propose({ reason: 'first', changes: [{ ...name, content: 'pool: 20' }] });
@@ -212,7 +212,7 @@ test('a proposal shows the gray rule, attributes, hidden characters and removed 
 
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
     namespaceId: 'public',
-    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1, approverRole: '*' }]),
   });
   const dropping = await proposer(at.server.token)({ reason: 'no rules', rules: { namespaceId: 'public', rules: [] } });
   await go(page, `proposals/${dropping}`);

@@ -149,7 +149,8 @@ class Node {
 
   /** One other must approve every change in this namespace. */
   guard(namespaceId, rules = RULES) {
-    return this.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId, rules: JSON.stringify(rules) });
+    const named = rules.map(rule => ({ approverRole: '*', ...rule }));
+    return this.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId, rules: JSON.stringify(named) });
   }
 
   /** Makes a user with one permission, in a role of its own. */

@@ -30,7 +30,7 @@ use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, Rule, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId, reference};
-use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -286,6 +286,10 @@ self.check_predecessors_approved(existing.clone()).await?;
             ..
         } = edit
         {
+            self.check_approvers_are_named(proposed_rules)?;
+            for rule in &mut proposed_rules.rules {
+                rule.resolve_any_role();
+            }
             self.check_rules(proposed_rules)?;
             for rule in &mut proposed_rules.rules {
                 // The state machine decides whether an approval rule covers prompts and skills.
@@ -495,6 +499,22 @@ self.check_predecessors_approved(existing.clone()).await?;
             publish.key.group(),
             publish.key.data_id()
         )))
+    }
+
+    /// Applications can have write permission too, so the operator must say who approves.
+    fn check_approvers_are_named(&self, proposed_rules: &ProposedRules) -> Result<()> {
+        let namespace = NamespaceId::new(&proposed_rules.namespace_id);
+        let all_rules = self.state.approval_rules();
+        if self.state.has_feature(Feature::ExplicitChoices)
+            && all_rules.has_new_rule_without_role(&namespace, &proposed_rules.rules)
+        {
+            return Err(Error::Invalid(
+                "a new approval rule must name its approver role (--approver-role); '*' lets every account with write \
+                 permission approve, also that of an application"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     fn check_rules(&self, proposed_rules: &ProposedRules) -> Result<()> {

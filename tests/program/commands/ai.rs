@@ -306,7 +306,16 @@ fn promote_publishes_latest_versions_once() {
     run(dir, &["config", "put", "b.txt", "prompt", "-n", "test"]);
     run(
         dir,
-        &["namespace", "approvals", "prod", "1", "--of-group", "skill"],
+        &[
+            "namespace",
+            "approvals",
+            "prod",
+            "1",
+            "--of-group",
+            "skill",
+            "--approver-role",
+            "*",
+        ],
     );
     assert!(run_expecting_failure(dir, &promote).contains("nothing was changed"));
     run_expecting_failure(dir, &["config", "get", "b.txt", "-n", "prod"]);

@@ -11,7 +11,7 @@ fn diff_of_a_directory_exits_as_diff_does() {
     server.write("tree/g/a.yaml", "a: 1\nb: 1\n");
     server.run_ok("config push tree -n prod --yes");
     server.run_ok("config put extra one -n prod");
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     let diff = |arguments: &str| {
         let login = format!("RNACOS_URL={} RNACOS_TOKEN={reader}", server.url());
         server.run_without_settings(&format!("{login} config diff {arguments}"))
@@ -96,6 +96,6 @@ fn dry_run_reports_syntax_errors_and_the_plan_under_every_rule() {
             let shown = server.run(command).assert_exit(code, "no valid JSON, line 1");
             assert!(shown.contains("DEFAULT_GROUP/a.json"), "{command}: {shown}");
         }
-        server.run_ok("namespace approvals prod 1");
+        server.run_ok("namespace approvals prod 1 --approver-role *");
     }
 }

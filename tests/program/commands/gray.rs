@@ -79,7 +79,7 @@ fn steps_obey_permissions_and_approval_rules() {
         );
     }
     server.add_user("bob", "prod:*:*", "rw");
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     for step in ["expand --percent 50", "promote", "stop"] {
         server
             .run(&format!("config gray {step} a -n prod"))
@@ -114,6 +114,30 @@ fn concurrent_step_does_not_revert_an_expansion() {
             server.run_json("config gray ls")[0]["clients"],
             format!("{percent}%")
         );
+    }
+}
+
+#[test]
+fn update_must_name_the_release() {
+    let server = server_with_gray_release();
+    server.run_ok("config put a gray -n prod --ips 10.0.0.1");
+    server.run_ok("config put a gray -n prod --label a=b");
+    for (clients, name) in [
+        ("--percent 10", "percent"),
+        ("--ips 10.0.0.2", "beta"),
+        ("--label a=b", "label_a=b"),
+    ] {
+        let second_start = format!("config put a hotfix -n prod {clients}");
+        let get = format!("config get a -n prod --gray {name}");
+        for mode in ["", " --dry-run", " --propose"] {
+            server
+                .run(&format!("{second_start}{mode}"))
+                .assert_exit(1, &format!("update it with --gray {name}"));
+        }
+        assert_eq!(server.run_ok(&get), "gray");
+
+        server.run_ok(&format!("{second_start} --gray {name}"));
+        assert_eq!(server.run_ok(&get), "hotfix");
     }
 }
 

@@ -148,8 +148,8 @@ fn invalid_link_changes_nothing() {
             .run(&format!("namespace {line}"))
             .assert_exit(1, "rnacos: ");
     }
-    server.run_ok("namespace approvals common 1");
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals common 1 --approver-role *");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     server
         .run("namespace parent prod --none")
         .assert_exit(1, "--emergency");

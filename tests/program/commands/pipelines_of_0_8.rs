@@ -72,7 +72,7 @@ fn configs_are_promoted_and_then_proposed_under_a_rule() {
         let output = server.run_without_settings(&format!("{login} {line} --json"));
         serde_json::from_str::<serde_json::Value>(&output.assert_exit(0, "")).expect("JSON")
     };
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     server.run_ok("config pull configs -n prod");
     let commands = [
         "config push configs -n prod --yes --propose -m more",

@@ -173,7 +173,7 @@ fn proposal_has_the_merged_content() {
     let server = server_with_marked_key("");
     server.add_user("reviewer", "prod:*:*", "rw");
     let token = server.add_user("pipeline", "*:*:config/*", "r");
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     server
         .run("config promote public prod --yes")
         .assert_exit(1, "approv");

@@ -325,7 +325,7 @@ fn adoption_needs_no_approval_and_a_reader_adopts_only_for_proposals() {
         .run_as(&reader, &format!("{PUSH} --propose"))
         .assert_exit(0, "");
 
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     server.commit("a", "hotfix");
     server.run_ok(PUSH);
     server.commit("a", "a3");

@@ -119,7 +119,7 @@ fn probable_typos_succeed_with_warning() {
             "secert.yaml matches no config",
         ),
         (
-            "namespace approvals prod 1 --of-group sohp",
+            "namespace approvals prod 1 --of-group sohp --approver-role *",
             "matches no existing config",
         ),
         ("role add ROLE_ADMN nacos", "role ROLE_ADMN is new"),
@@ -144,7 +144,7 @@ fn approvals_command_prints_resulting_rules() {
     let server = TestServer::start();
     assert!(
         server
-            .run_ok("namespace approvals prod 1 --of-group secret")
+            .run_ok("namespace approvals prod 1 --of-group secret --approver-role *")
             .starts_with("changes in prod require 1 approval for group secret\n")
     );
     server
@@ -205,7 +205,7 @@ fn scheduled_change_reports_missing_requirements() {
     let server = TestServer::start();
     let token = server.add_user("ann", "prod:*:*", "rw");
     server.run_ok("config put a one -n prod");
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     let later = format!("-n prod --at 2099-01-01T00:00Z --token {token}");
     server
         .run(&format!("config put a two --if-md5 {} {later}", "0".repeat(32)))
@@ -230,7 +230,7 @@ fn adding_admin_under_approval_rule_requires_emergency_override() {
     server.send_admin_request("POST", &format!("{route}bob"));
     let emergencies = || server.send_admin_request("GET", "/v3/console/rnacos/activity?emergency=true");
     assert!(!emergencies().contains("bob"));
-    server.run_ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1 --approver-role *");
     assert_eq!(
         server
             .node
@@ -316,7 +316,7 @@ fn access_commands_have_the_same_results_locally_and_remotely() {
         "permission revoke dev prdo:*:* rw",
         "role add ROLE_ADMIN ann --json",
         "role remove ROLE_ADMIN ann",
-        "role remove dev",
+        "role remove dev --all",
         "role remove dev ann",
         "user delete ann",
     ];

@@ -98,7 +98,7 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> SampleCrudRequests {
             remove: Some(Http("PUT /v3/console/rnacos/proposals?id=ID&action=withdraw")),
         },
         K::ApprovalRule => http(
-            "PUT /v3/console/rnacos/approvals?namespaceId=NS&rules=%5B%7B%22groupName%22:%22NAME%22,%22approvals%22:1%7D%5D",
+            "PUT /v3/console/rnacos/approvals?namespaceId=NS&rules=%5B%7B%22groupName%22:%22NAME%22,%22approvals%22:1,%22approverRole%22:%22*%22%7D%5D",
             "",
             "",
         ),

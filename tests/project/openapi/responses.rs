@@ -220,7 +220,7 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
 }
 
 async fn check_proposal_routes(api: &mut ValidatingClient) {
-    let rules = r#"rules=[{"dataId":"a","approvals":1}]"#;
+    let rules = r#"rules=[{"dataId":"a","approvals":1,"approverRole":"*"}]"#;
     api.call("getApprovalRules", rules).await;
     api.call("setApprovalRules", rules).await;
     api.call("listNamespaceSettings", "").await;

@@ -29,7 +29,7 @@ async fn rule_of_child_needs_a_covering_rule_in_parent() {
         json!({"groupName": "other", "approvals": 2, "approverRole": "dba"}),
         json!({"groupName": "g", "approvals": 1, "approverRole": "dba"}),
         json!({"groupName": "g", "approvals": 2, "approverRole": "ops"}),
-        json!({"approvals": 2, "approverRole": ""}),
+        json!({"approvals": 2, "approverRole": "*"}),
     ];
     for weaker in &weaker_rules {
         family.set_rule("common", weaker).await.assert_ok();
@@ -41,7 +41,7 @@ async fn rule_of_child_needs_a_covering_rule_in_parent() {
         .await
         .assert_ok();
     // A namespace-wide rule skips Dubbo's mappings.
-    let mappings = json!({"groupName": "mapping", "approvals": 1});
+    let mappings = json!({"groupName": "mapping", "approvals": 1, "approverRole": "*"});
     assert_rejected(&family.set_rule("dev", &mappings).await, 409, BYPASS_MESSAGE);
     family.set_rule("dev", &child_rule).await.assert_ok();
     family.set_rule("common", &child_rule).await.assert_ok();
@@ -58,7 +58,7 @@ async fn rule_of_child_needs_a_covering_rule_in_parent() {
 async fn link_of_namespace_with_rules_changes_only_in_emergency() {
     let family = Family::start().await;
     family.create_namespace("open").await;
-    let rule = json!({"approvals": 1});
+    let rule = json!({"approvals": 1, "approverRole": "*"});
     for namespace in ["public", "common", "dev"] {
         family.set_rule(namespace, &rule).await.assert_ok();
     }

@@ -52,7 +52,7 @@ async fn users_see_changes_of_readable_items() {
     let both = ["a", "b"].map(|name| config_change("prod", name, Some("2")));
     site.release(json!({"changes": both, "propose": true, "reason": "about b"}))
         .await;
-    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
+    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%2C%22approverRole%22%3A%22*%22%7D%5D";
     site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
         .await;
     let urgent = json!({"changes": [config_change("prod", "a", Some("3"))], "emergencyReason": "fire"});

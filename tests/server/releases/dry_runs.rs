@@ -143,7 +143,7 @@ async fn dry_run_matches_real_run() {
             syntax_modes.insert(namespace, mode);
         }
         if round == ROUNDS / 3 {
-            let rule = "namespaceId=prod&rules=%5B%7B%22dataId%22%3A%22a*%22%2C%22approvals%22%3A1%7D%5D";
+            let rule = "namespaceId=prod&rules=%5B%7B%22dataId%22%3A%22a*%22%2C%22approvals%22%3A1%2C%22approverRole%22%3A%22*%22%7D%5D";
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
                 .await;
         }
@@ -248,7 +248,8 @@ async fn ai_registry_dry_run_matches_real_run() {
     for round in 0..ROUNDS {
         if round == ROUNDS / 3 {
             let groups = ["prompt", "mcp-server", "mcp-server-versions", "agent"];
-            let rules = json!(groups.map(|group| json!({"groupName": group, "approvals": 1})));
+            let rules =
+                json!(groups.map(|group| json!({"groupName": group, "approvals": 1, "approverRole": "*"})));
             let rules = super::encode_form(&[("namespaceId", "prod"), ("rules", &rules.to_string())]);
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", &rules)
                 .await;

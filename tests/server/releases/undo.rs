@@ -103,7 +103,7 @@ async fn undo_requires_permissions_and_respects_approval_rule() {
     site.grant_emergency_role("nina").await;
     let undo = json!({"undo": {"releases": [id]}});
     assert_eq!(site.try_release(&partly, &undo).await.0, 403);
-    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
+    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%2C%22approverRole%22%3A%22*%22%7D%5D";
     site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
         .await;
     assert_ne!(site.try_release(&night, &undo).await.0, 200);

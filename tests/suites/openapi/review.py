@@ -23,7 +23,7 @@ def log_in(url: str, user: str, password: str) -> AuthenticatedClient:
 
 
 def propose(author: AuthenticatedClient) -> int:
-    rules = models.SetApprovalRulesBody(rules='[{"groupName": "shop", "approvals": 1}]')
+    rules = models.SetApprovalRulesBody(rules='[{"groupName": "shop", "approvals": 1, "approverRole": "*"}]')
     stored = set_approval_rules.sync(client=author, body=rules)
     assert isinstance(stored, models.SetApprovalRulesResponse200), stored
     change = models.ConfigChange(group_name="shop", data_id="app.yaml", content="timeout: 5")

@@ -126,7 +126,7 @@ export const namespaces: Record<string, string> = {
   'MCP servers and agents': 'MCP 服务和智能体',
   'Prompts and skills': '提示词和技能',
   'Approver role': '审批人角色',
-  'any role': '任意角色',
+  'a role, or * for all': '角色，* 表示不限',
   '{{approvals}} from the role {{role}}': '{{approvals}}，限角色 {{role}}',
   'Without an approver role, every user with write access can approve, including the accounts of applications. Assign a role to your reviewers, and name it in the rule.':
     '未指定审批人角色时，任何有写权限的用户都可以审批，包括应用的账号。请为审批人分配一个角色，并在规则中指定该角色。',

@@ -654,6 +654,13 @@ export const server: Record<string, string> = {
   'failed to check the scheduled proposals: {}': '检查定时变更申请失败：{1}',
   'the SSO or LDAP account of {} can log in again, which recreates the user, unlocked and with the roles of its groups: disable the account at its source':
     '{1} 的 SSO 或 LDAP 账号仍可登录，登录后会重新创建用户，新用户未被锁定，并拥有其用户组对应的角色：请在账号来源处禁用该账号',
+  'user {} has created API tokens that would stay valid: {}; revoke them first, or pass --keep-api-tokens (keepApiTokens=true)':
+    '用户 {1} 创建的以下 API 令牌仍将有效：{2}。请先撤销它们，或选择保留',
+  "a new approval rule must name its approver role (--approver-role); '*' lets every account with write permission approve, also that of an application":
+    '新的审批规则必须指定审批人角色。* 表示任何有写权限的账号都可以批准，包括应用的账号',
+  'this node has no quorum or is not ready, so other nodes may have newer data: use another node, or back this one up with `rnacos backup --allow-stale` (allowStale=true)':
+    '本节点没有多数派或尚未就绪，其他节点可能有更新的数据：请使用其他节点，或允许备份可能过时的数据',
+  '{} already has a gray release; end it, or update it with --gray {}': '{1} 已有灰度发布 {2}：请先结束它，或更新它',
   'the API tokens that {} has created stay valid until you revoke them: {}':
     '{1} 创建的 API 令牌在撤销之前仍然有效：{2}',
   'user {} still has access to the same resources through these roles: {}':

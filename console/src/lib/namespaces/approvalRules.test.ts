@@ -28,3 +28,9 @@ test('rules are the same in any order, but not with another role or count', () =
   expect(areSameRules(stored, [rule('', 2), rule('shop', 1)])).toBe(false);
   expect(areSameRules(stored, [rule('', 1), rule('shop', 1, '', 'dba')])).toBe(false);
 });
+
+test('the role * is sent as entered, and means no role', () => {
+  const open = [rule('', 1, '', '*')];
+  expect(rulesOf(linesOf(open))).toEqual(open);
+  expect(areSameRules(open, [rule('', 1)])).toBe(true);
+});

@@ -23,8 +23,13 @@ export interface Line extends Rule {
   isAi?: boolean;
 }
 
+/** In a request, this approver role lets every user with write permission approve. */
+export const ANY_ROLE = '*';
+
+const enteredRoleOf = (rule: Rule): string => rule.approverRole?.trim() ?? '';
+
 /** The role that approvers need; empty if write permission is enough. */
-export const roleOf = (rule: Rule): string => rule.approverRole?.trim() ?? '';
+export const roleOf = (rule: Rule): string => (enteredRoleOf(rule) === ANY_ROLE ? '' : enteredRoleOf(rule));
 
 const isOfAi = (rule: Rule): boolean => rule.dataId === '' && AI_RULE_GROUPS.includes(rule.groupName);
 
@@ -48,7 +53,7 @@ export function rulesOf(lines: readonly Line[]): Rule[] {
   for (const line of lines) {
     const { approvals } = line;
     const dataId = line.dataId.trim();
-    const approverRole = roleOf(line);
+    const approverRole = enteredRoleOf(line);
     for (const groupName of line.isAi ? AI_RULE_GROUPS : [line.groupName.trim()]) {
       const key = JSON.stringify([groupName, dataId, approverRole]);
       if (approvals > (rules.get(key)?.approvals ?? 0)) rules.set(key, { groupName, dataId, approvals, approverRole });
@@ -64,7 +69,7 @@ export const isForAll = ({ groupName, dataId, isAi }: Line): boolean =>
 
 const fingerprintOf = (rules: readonly Rule[]): string =>
   rulesOf(rules)
-    .map(rule => JSON.stringify(rule))
+    .map(rule => JSON.stringify({ ...rule, approverRole: roleOf(rule) }))
     .sort()
     .join();
 

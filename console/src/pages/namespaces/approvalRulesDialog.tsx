@@ -12,7 +12,6 @@ import {
   APPROVALS,
   type Line,
   linesOf,
-  roleOf,
   rulesOf,
   strictest,
   fetchRulesPreview,
@@ -56,7 +55,7 @@ const newLine = ([first]: Line[]): Line => ({
   groupName: '',
   dataId: '',
   approvals: 1,
-  approverRole: first && roleOf(first),
+  approverRole: first?.approverRole,
 });
 
 const withAi = (lines: Line[]): Line[] => [
@@ -167,7 +166,7 @@ function Rules({ namespaceId, title, first, onLower, onClose }: RulesProps) {
           )}
           <Field name={t('Approver role')}>
             <input
-              placeholder={t('any role')}
+              placeholder={t('a role, or * for all')}
               list="approver-roles"
               autoComplete="off"
               value={line.approverRole ?? ''}

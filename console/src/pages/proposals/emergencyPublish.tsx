@@ -15,7 +15,7 @@ import {
 import { nameOf, fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { type Change, revise, sendChanges } from '../../lib/configs/releases';
 import { changesOf } from '../../lib/proposals/rebaseProposal';
-import { APPROVALS } from '../../lib/namespaces/approvalRules';
+import { ANY_ROLE, APPROVALS, roleOf } from '../../lib/namespaces/approvalRules';
 import { useSession } from '../../session';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
@@ -99,7 +99,8 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
     const now = (await get(PROPOSALS, { id })).find(one => one.id === id);
     // Do not overwrite rules that were changed concurrently. The page reports the conflict.
     if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
-      await put(APPROVALS, { namespaceId, rules: JSON.stringify(rules), emergencyReason: why.trim() });
+      const named = rules.map(rule => ({ ...rule, approverRole: roleOf(rule) || ANY_ROLE }));
+      await put(APPROVALS, { namespaceId, rules: JSON.stringify(named), emergencyReason: why.trim() });
       await close(id, author === user, EMERGENCY_RULES);
     }
     await onReadAgain();

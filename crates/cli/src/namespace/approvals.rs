@@ -84,7 +84,11 @@ pub(super) async fn set_approvals(
         approver_role: more.approver_role.clone(),
         ..Rule::default()
     };
-    let rules = replace_rules(&stored, &wanted, more.with_ai);
+    let requested = replace_rules(&stored, &wanted, more.with_ai);
+    let mut rules = requested.clone();
+    for rule in &mut rules {
+        rule.resolve_any_role();
+    }
     if count == 0 && rules.len() == stored.len() && !rules.is_empty() {
         return Err(Failure::Failed(format!(
             "nothing was changed: no approval rule has exactly this group and Data ID; {}. Select a rule with \
@@ -96,7 +100,7 @@ pub(super) async fn set_approvals(
         crate::typo_hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
     }
 
-    let listed = json!(rules).to_string();
+    let listed = json!(requested).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
     let preview = fetch_approval_rules(&mut context, &params).await?;
     let effects = describe_rule_effects(id, &rules, &wanted, &preview);
@@ -105,7 +109,7 @@ pub(super) async fn set_approvals(
         describe_rules(id, &rules)
     ))?;
     if let Some(reason) = &more.propose {
-        return propose_rules(&mut context, id, &rules, reason).await;
+        return propose_rules(&mut context, id, &requested, reason).await;
     }
 
     params.extend(
@@ -207,7 +211,7 @@ fn describe_rule_effects(id: &str, rules: &[Rule], wanted: &Rule, view: &Approva
     if rule.role().is_none() {
         lines.push(
             "every account with write permission can approve, also that of an application; to allow only one role, \
-             add --approver-role ROLE to this command"
+             use --approver-role ROLE"
                 .to_owned(),
         );
     }

@@ -16,6 +16,9 @@ pub const RULES_MAX: usize = 100;
 /// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
+/// The approver role with which a request lets every account with write permission approve. It is never stored.
+const ANY_ROLE: &str = "*";
+
 /// The groups that rules must name to cover MCP servers, agents, prompts and skills.
 pub const AI_GROUPS: &[&str] = &[
     "mcp-server-versions",
@@ -43,8 +46,9 @@ pub struct Rule {
     /// sets this from feature level 4; older rules cover only the configs in those groups.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
-    /// The role that approvers need, in addition to write permission. In a request, omitting it keeps the role of the
-    /// stored rule with the same patterns, and an empty string removes that role. Feature level 9.
+    /// The role that approvers need, in addition to write permission. In a request, a new rule must name a role, or `*`
+    /// for every account with write permission. Omitting it keeps the role of the stored rule with the same patterns,
+    /// and `*` or an empty string removes that role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approver_role: Option<String>,
 }
@@ -64,6 +68,13 @@ impl Rule {
     /// The role that approvers need; `None` if write permission is enough.
     pub fn role(&self) -> Option<&str> {
         self.approver_role.as_deref().filter(|role| !role.is_empty())
+    }
+
+    /// Replaces the approver role `*` of a request with the empty string, which means "no role" in the log.
+    pub fn resolve_any_role(&mut self) {
+        if self.role() == Some(ANY_ROLE) {
+            self.approver_role = Some(String::new());
+        }
     }
 
     /// Whether both rules have the same group and Data ID patterns.
@@ -197,6 +208,17 @@ impl Rules {
             rule.approver_role = stored.and_then(|stored| stored.approver_role.clone());
         }
         completed
+    }
+
+    /// Whether `requested` has a new rule that names neither an approver role nor `*`.
+    pub fn has_new_rule_without_role(&self, namespace: &NamespaceId, requested: &[Rule]) -> bool {
+        let is_stored = |rule: &Rule| {
+            let mut stored = self.for_namespace(namespace).iter();
+            stored.any(|stored| stored.approvals > 0 && stored.has_same_patterns(rule))
+        };
+        requested
+            .iter()
+            .any(|rule| rule.approvals > 0 && rule.role().is_none() && !is_stored(rule))
     }
 
     /// Whether a rule of this namespace requires approvals.

@@ -137,7 +137,10 @@ impl Proposals {
         }
         let mut previewed_rules = rules.clone();
         let mut relaxes = false;
-        if let Some(proposed_rules) = proposed_rules {
+        if let Some(mut proposed_rules) = proposed_rules {
+            for rule in &mut proposed_rules.rules {
+                rule.resolve_any_role();
+            }
             self.check_rules(&proposed_rules)?;
             relaxes = !all_rules.is_at_least_as_strict(&namespace, &proposed_rules.rules);
             previewed_rules = all_rules
