@@ -2,6 +2,7 @@
 
 mod activity;
 mod ai;
+mod audit_facts;
 mod dry_runs;
 mod edit_bases;
 mod gray_tags;

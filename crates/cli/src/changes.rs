@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
 use crate::output::{format_count, parse_response, text_or_dash, warn};
-use crate::{CommandResult, Context, Output};
+use crate::{CommandResult, Context, Output, approval_column};
 use client::Reason;
 use domain::api::audit::{ActivityPage, AuditLogRow, AuditPage};
 use domain::kinds::{Action, AuditNote, AuditSubject};
@@ -74,9 +74,14 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     }
 
     let mut rows = Vec::new();
+    let mut approvals = Vec::new();
     for item in &items {
         let record: AuditLogRow = parse_response(item)?;
         let action = describe_action(&record).to_owned();
+        approvals.push(approval_column::cell(
+            &record.approval.approval,
+            record.rules.as_deref(),
+        ));
         let author = if record.user.is_empty() {
             record.address
         } else {
@@ -88,7 +93,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             action,
             record.target,
             record.release.map_or_else(|| "-".to_owned(), |id| id.to_string()),
-            text_or_dash(&record.reason),
+            text_or_dash(record.approval.reason(&record.reason)),
         ]);
     }
     let output = Output::table(
@@ -98,7 +103,8 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         &rows,
     );
     let namespaces = items.iter().map(|item| item["subject"]["namespaceId"].as_str());
-    context.with_namespace_names(output, namespaces).await
+    let output = context.with_namespace_names(output, namespaces).await?;
+    Ok(approval_column::append(output, context.json, &approvals))
 }
 
 /// The action of a row. The audit log records the end of a gray release as a removal, although the config remains.

@@ -31,7 +31,7 @@ use crate::arguments::gray::GrayTarget;
 use crate::arguments::server::ConnectionArgs;
 use crate::output::{format_table, parse_response, warn};
 use crate::typo_hints::missing_config_message;
-use crate::{CommandResult, Context, Failure, Output, inheritance, watch};
+use crate::{CommandResult, Context, Failure, Output, approval_column, inheritance, watch};
 use client::{Config, ReleaseOptions};
 use domain::api::configs::FoundConfigJson;
 use domain::model::format_date_time;
@@ -355,20 +355,23 @@ async fn history(
                 other => other,
             };
             let gray_suffix = if version.is_gray { " (gray version)" } else { "" };
+            let approval = version.approval.clone().unwrap_or_default();
             [
                 version.id.clone(),
                 time,
                 format!("{operation}{gray_suffix}"),
                 version.user.clone(),
                 version.release.clone(),
-                version.message.clone(),
+                approval.reason(&version.message).to_owned(),
             ]
         })
         .collect();
-    Ok(Output::table(
-        context.json,
-        &versions,
-        ["VERSION", "WHEN (UTC)", "WHAT", "WHO", "RELEASE", "WHY"],
-        &rows,
-    ))
+    let head = ["VERSION", "WHEN (UTC)", "WHAT", "WHO", "RELEASE", "WHY"];
+    let table = Output::table(context.json, &versions, head, &rows);
+
+    let approvals = Vec::from_iter(versions.iter().map(|version| match &version.approval {
+        Some(view) => approval_column::cell(&view.approval, None),
+        None => String::new(),
+    }));
+    Ok(approval_column::append(table, context.json, &approvals))
 }

@@ -6,6 +6,7 @@
 //! `output`, the `confirm` prompts, and the `exit` codes.
 
 mod ai;
+mod approval_column;
 mod arguments;
 mod backup;
 mod callers;

@@ -13,6 +13,7 @@ use super::releases::parse_response;
 use super::{
     Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
 };
+use domain::config::ApprovalView;
 use domain::config::rollback::{RollbackPlan, initial_version_number};
 
 /// Number of rows per page.
@@ -37,6 +38,9 @@ pub struct Version {
     pub user: String,
     /// Change message.
     pub message: String,
+    /// The approvers and the emergency flag, unless the change was an ordinary one.
+    #[serde(flatten)]
+    pub approval: Option<ApprovalView>,
     /// ID of the release that made the change; empty if the server reports none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub release: String,
@@ -156,17 +160,20 @@ impl Client {
                     .await?
             }
         };
-        let version = |row: &Value| Version {
-            id: first_field_as_string(row, &["id"]),
-            operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
-            is_gray: first_field_as_string(row, &["publishType"]) == "gray",
-            at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
-            user: first_field_as_string(row, &["srcUser"]),
-            message: first_field_as_string(row, &["changeMessage"]),
-            release: first_field_as_string(row, &["release"]),
+        let version = |row: &Value| {
+            Ok(Version {
+                id: first_field_as_string(row, &["id"]),
+                operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
+                is_gray: first_field_as_string(row, &["publishType"]) == "gray",
+                at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
+                user: first_field_as_string(row, &["srcUser"]),
+                message: first_field_as_string(row, &["changeMessage"]),
+                approval: parse_response::<ApprovalView>(row.clone())?.unless_ordinary(),
+                release: first_field_as_string(row, &["release"]),
+            })
         };
         let (items, total) = page_rows_and_total(&response);
-        Ok((items.iter().map(version).collect(), total))
+        Ok((items.iter().map(version).collect::<Result<_>>()?, total))
     }
 
     /// Content and attributes that a config history entry published or, for a deletion, deleted.

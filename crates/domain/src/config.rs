@@ -12,6 +12,7 @@
 //! This module is independent of the log, the tables, HTTP and gRPC. `crate::state` calls [`change`] to apply a
 //! command, writes the result to the tables and then makes it visible to readers in the store.
 
+mod approval;
 pub mod batch;
 pub mod change;
 mod client_version;
@@ -31,6 +32,8 @@ mod search;
 mod stable_version;
 mod store;
 
+pub(crate) use approval::EMERGENCY_PREFIX;
+pub use approval::{Approval, ApprovalView};
 pub use change::{
     Authorship, ConfigChangeResult, ImportedChange, Publish, PublishPrecondition, Removal, VersionSelector,
 };
@@ -40,7 +43,7 @@ pub use gray::{
     RuleKind,
 };
 pub(crate) use history::CHANGE_POSITION_BITS;
-pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
+pub use history::{ConfigHistoryRow, HistoryId, Operation};
 pub use md5_snapshot::ConfigVersionMd5s;
 pub use published_version::{AttributeValues, attribute_values};
 pub use rotation::Rotation;

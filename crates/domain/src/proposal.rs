@@ -15,6 +15,7 @@ mod gray_steps;
 mod index;
 mod linked_rules;
 mod newer_secrets;
+mod outcome;
 pub mod prompt_or_skill_view;
 mod repetition;
 pub mod review;
@@ -162,6 +163,11 @@ pub struct Proposal {
     /// ID of the release that published the proposal. Stored from feature level 9, and never for approval rules.
     #[serde(skip_serializing_if = "is_default")]
     pub release: Option<u64>,
+    /// Whether the changes were published in an emergency. Below feature level 10, the console publishes them
+    /// separately, so the phase of such a proposal is `rejected` or `withdrawn`.
+    // Stored when the proposal finishes, from feature level 10. Responses always have it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_emergency: Option<bool>,
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.

@@ -60,7 +60,6 @@ pub struct ActivityEntry {
     row: AuditLogRow,
     kind: StoredKind,
     namespace_id: Option<String>,
-    is_emergency: bool,
     /// Name of the MCP server, agent, prompt or skill.
     name: Option<String>,
     /// The version that was released or deleted.
@@ -213,14 +212,12 @@ impl Services {
         }
         let namespace_id = subject.namespace_id.clone();
         let is_draft = version_change.is_some_and(|change| change.state == Some(State::Draft));
-        let is_emergency = emergency.is_some();
         row.reason = emergency.unwrap_or(row.reason);
         row.action = shown_action.map_or(row.action, str::to_owned);
         Ok(Some(ActivityEntry {
             row,
             kind,
             namespace_id,
-            is_emergency,
             name,
             versions: usize::from(version.is_some()),
             version,
@@ -331,6 +328,7 @@ impl ActivityEntry {
         }
         if self.row.reason.is_empty() {
             self.row.reason.clone_from(&before.row.reason);
+            self.row.approval.plain_reason = before.row.approval.plain_reason.clone();
         }
         true
     }
@@ -355,7 +353,7 @@ impl ActivityFilter {
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
             && (self.name.is_none() || self.name == *name)
             && (self.release.is_none() || self.release == row.release)
-            && (change.is_emergency || !self.only_emergencies)
+            && (row.approval.approval.is_emergency || !self.only_emergencies)
     }
 }
 

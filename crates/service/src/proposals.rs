@@ -589,12 +589,26 @@ self.check_predecessors_approved(existing.clone()).await?;
         {
             Outcome::ProposalDone(id) => return Ok(edited(id, false)),
             Outcome::ProposalFound(id) => return Ok(edited(id, true)),
+            Outcome::ProposalRefused(ProposalError::NotApproved) if caller.declares_emergency() => {
+                return Err(self.rejected_emergency_error(caller));
+            }
             Outcome::ProposalRefused(rejection) => return Err(rejection_error(rejection)),
             Outcome::BatchRefused { reason, .. } => reason,
             Outcome::ResourceRefused => BatchStepError::PreconditionFailed,
             other => return Err(unexpected_outcome_error(other)),
         };
         Err(Error::Conflict(format!("{reason}; nothing was published")))
+    }
+
+    /// Explains why an emergency has not replaced the missing approvals of a proposal.
+    fn rejected_emergency_error(&self, caller: &Caller) -> Error {
+        if self.state.has_feature(Feature::AuditFacts) || !self.can_bypass_approval(&caller.identity) {
+            return Error::NeedsEmergencyRole;
+        }
+        Error::FeatureLevel(
+            "publishing a proposal in an emergency requires feature level 10: finish the upgrade of all nodes first"
+                .to_owned(),
+        )
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {

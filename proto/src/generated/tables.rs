@@ -221,6 +221,22 @@ pub struct HistoryRow {
     /// `GrayRow.base` of the recorded version. From feature level 7 on.
     #[prost(bytes = "bytes", optional, tag = "18")]
     pub gray_base: ::core::option::Option<::prost::bytes::Bytes>,
+    /// Present in every change that is made from level 10 on.
+    #[prost(message, optional, tag = "19")]
+    pub approval: ::core::option::Option<Approval>,
+}
+/// How a change has passed the approval rules. Level 10.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Approval {
+    /// The change has bypassed an approval rule.
+    #[prost(bool, tag = "1")]
+    pub emergency: bool,
+    /// The authors of the proposal; empty if the user who published it was its only author.
+    #[prost(string, repeated, tag = "2")]
+    pub proposed_by: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The users who approved the proposal.
+    #[prost(string, repeated, tag = "3")]
+    pub approved_by: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A namespace.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -520,6 +536,12 @@ pub struct AuditRow {
     /// Login source: `ldap` or the address of an identity provider; empty for local users. Level 3.
     #[prost(string, tag = "9")]
     pub source: ::prost::alloc::string::String,
+    /// Present in every row that is written from level 10 on.
+    #[prost(message, optional, tag = "10")]
+    pub approval: ::core::option::Option<Approval>,
+    /// The new approval rules of a namespace, as JSON. Level 10.
+    #[prost(bytes = "bytes", optional, tag = "11")]
+    pub rules: ::core::option::Option<::prost::bytes::Bytes>,
     /// Id of the release that made the change, as in HistoryRow; 0 for other changes. From level 4 on.
     #[prost(uint64, tag = "15")]
     pub release: u64,

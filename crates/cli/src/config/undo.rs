@@ -10,7 +10,6 @@ use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::ai::entries::EntryPart;
 use domain::api::releases::UndoEffect;
-use domain::config::message_contains_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Nacos stores the changes one by one.
 const RELEASE_CHANGE_GAP_MAX_MS: i64 = 2_000;
@@ -205,9 +204,10 @@ async fn configs_of_last_release(
         let changes = context.client.fetch_config_history(key).await?;
         let changes = changes.into_iter().filter(|change| !change.is_gray);
         let mut changes = changes.enumerate();
-        let Some((position, change)) =
-            changes.find(|(_, change)| message_contains_reason(&change.message, message))
-        else {
+        let Some((position, change)) = changes.find(|(_, change)| {
+            let approval = change.approval.clone().unwrap_or_default();
+            approval.has_reason(&change.message, message)
+        }) else {
             continue;
         };
         released_configs.push(ReleasedConfig {

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::ApprovalView;
 use crate::kinds::AuditSubject;
+use crate::proposal::Rule;
 
 /// A row of the audit log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -25,9 +27,16 @@ pub struct AuditLogRow {
     /// The parts of `target`. Programs should read these instead of parsing the text.
     #[serde(skip_deserializing)]
     pub subject: AuditSubject,
-    /// Reason for a config change, as given by its author.
+    /// Reason for a config change, as given by its author. The server adds words about an emergency and the approvers,
+    /// but so can any author: programs must read the fields instead.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// The approvers and the emergency flag.
+    #[serde(flatten)]
+    pub approval: ApprovalView,
+    /// For a change of approval rules: all rules that the namespace has after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<Vec<Rule>>,
     /// MD5 of the config content before the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_md5: Option<String>,

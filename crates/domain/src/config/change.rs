@@ -164,6 +164,7 @@ impl ImportedChange {
             user: self.user.clone(),
             ip: self.ip.clone(),
             message: Box::default(),
+            approval: None,
             release: 0,
         }
     }
@@ -516,6 +517,7 @@ fn stable_history_row(
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
         message: authorship.message.as_str().into(),
+        approval: None,
         release: 0,
     }
 }
@@ -544,6 +546,7 @@ fn gray_history_row(
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
         message: authorship.message.as_str().into(),
+        approval: None,
         release: 0,
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ConfigId, VersionSelector};
+use super::{Approval, ApprovalView, ConfigId, VersionSelector};
 use crate::model::{Attributes, ConfigKey, Md5};
 
 /// ID of a history row (`nid` in Nacos), unique in the cluster. It is derived from the log index, so later rows have
@@ -21,20 +21,6 @@ impl HistoryId {
     pub fn log_index(self) -> u64 {
         self.0 >> CHANGE_POSITION_BITS
     }
-}
-
-/// Whether a history message contains the reason that the author gave. The server may prepend an emergency
-/// note, and append the proposer, the approvers and a syntax warning.
-pub fn message_contains_reason(message: &str, reason: &str) -> bool {
-    let is_at_start = |text: &str| {
-        let added = ["; no valid ", " (proposed by ", " (approved by "];
-        let rest = text.strip_prefix(reason);
-        rest.is_some_and(|rest| rest.is_empty() || added.iter().any(|added| rest.starts_with(added)))
-    };
-    let mut after_emergency = message
-        .match_indices("; ")
-        .filter_map(|(at, _)| message.get(at + 2..));
-    is_at_start(message) || message.starts_with("emergency: ") && after_emergency.any(is_at_start)
 }
 
 /// Kind of a config change. It determines which content the history row contains.
@@ -92,38 +78,24 @@ pub struct ConfigHistoryRow {
     pub ip: Box<str>,
     /// The author's message; empty if there is none.
     pub message: Box<str>,
+    /// The approvers and the emergency flag; `None` below feature level 10, and for imported changes.
+    pub approval: Option<Approval>,
     /// ID of the release that made the config change; 0 below feature level 4, and for imported changes.
     pub release: u64,
 }
 
 impl ConfigHistoryRow {
+    /// The approvers and the emergency flag, whatever the feature level of the row.
+    pub fn approval_view(&self) -> ApprovalView {
+        ApprovalView::of_row(self.approval.as_ref(), &self.message)
+    }
+
     /// Drops the content, which can have 10 MiB. Use it for each row that is kept only for its other fields.
     #[must_use]
     pub fn without_content(self) -> ConfigHistoryRow {
         ConfigHistoryRow {
             content: Bytes::new(),
             ..self
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn author_reason_is_found_in_annotated_history_message() {
-        for message in [
-            "r7",
-            "r7; no valid YAML, line 1, column 4",
-            "r7 (proposed by ann, approved by bob)",
-            "emergency: down; really; r7",
-            "emergency: down; r7; no valid JSON, line 1, column 1",
-        ] {
-            assert!(message_contains_reason(message, "r7"), "{message}");
-        }
-        for message in ["", "r70", "r7; hotfix", "undo: r7", "fix; r7", "emergency: r7"] {
-            assert!(!message_contains_reason(message, "r7"), "{message}");
         }
     }
 }

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::batch::StoredConfigVersions;
-use super::{ConfigHistoryRow, Operation, VersionSelector};
+use super::{ApprovalView, ConfigHistoryRow, Operation, VersionSelector};
 use crate::model::reserved_names::CONFLICT_GRAY_NAME;
 use crate::model::{Attributes, Md5};
 
@@ -65,6 +65,9 @@ pub struct PreviousVersion {
     pub user: String,
     /// The message of that publish.
     pub message: String,
+    /// The approvers and the emergency flag of that publish, unless it was an ordinary one.
+    #[serde(flatten)]
+    pub approval: Option<ApprovalView>,
 }
 
 /// What a history row has done to the stable version.
@@ -244,5 +247,6 @@ fn version_before(
         at_ms: published.map(|row| row.at_ms),
         user: published.map(|row| row.user.to_string()).unwrap_or_default(),
         message: published.map(|row| row.message.to_string()).unwrap_or_default(),
+        approval: published.and_then(|row| row.approval_view().unless_ordinary()),
     }
 }

@@ -82,6 +82,12 @@ impl Rule {
         self.group_name == other.group_name && self.data_id == other.data_id
     }
 
+    /// Formats the patterns as `GROUP/DATA_ID`, with `*` for an empty one.
+    pub fn describe_patterns(&self) -> String {
+        let patterns = [&self.group_name, &self.data_id].map(|text| if text.is_empty() { "*" } else { text });
+        patterns.join("/")
+    }
+
     /// The pattern that prevents the rule from ever applying, if there is one.
     pub fn impossible_pattern(&self) -> Option<&str> {
         if !validate::is_config_name_pattern(&self.group_name) {

@@ -23,7 +23,7 @@ use std::sync::Arc;
 pub(super) use history::{day_end_ms, epoch_day};
 use proposal::{
     ApprovalRequirement, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator,
-    emergency_reason,
+    with_emergency_reason,
 };
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogPosition};
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesBatch};
@@ -42,11 +42,12 @@ use super::row_codec::{self, RowError};
 use super::{OpenError, State};
 use crate::access::Directory;
 use crate::config::change::ConfigAndHistoryIds;
-use crate::config::{ConfigId, Entry, GrayVersions, HistoryId};
+use crate::config::{Approval, ConfigId, EMERGENCY_PREFIX, Entry, GrayVersions, HistoryId};
 use crate::follow::SyncTask;
 use crate::injected_bugs;
+use crate::kinds::Action;
 use crate::kinds::document::Documents;
-use crate::model::{ConfigKey, OperationId};
+use crate::model::{ConfigKey, NamespaceId, OperationId};
 use crate::namespace::Namespaces;
 use crate::state::Feature;
 
@@ -159,6 +160,10 @@ struct PendingChanges {
     secrets_changed: bool,
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
+    /// The author of the current command, as the proposing node has verified it.
+    author: Author,
+    /// How the current command has passed the approval rules.
+    approval: Approval,
     /// The state digest after each log entry of the range.
     points: Vec<DigestAtIndex>,
     done: AppliedEntries,
@@ -183,6 +188,8 @@ impl PendingChanges {
             proposals_changed: false,
             secrets_changed: false,
             release: 0,
+            author: Author::default(),
+            approval: Approval::default(),
             points: Vec::new(),
             done: AppliedEntries::default(),
         }
@@ -378,9 +385,15 @@ impl State {
             Some(first) if (1..index.0).contains(&first) => first,
             _ => index.0,
         };
-        let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
+        let requirement = self.check_approval(pending, &mut command, author.as_ref());
+        pending.author = author.clone().unwrap_or_default();
+        pending.approval = Approval {
+            is_emergency: requirement == ApprovalRequirement::Emergency,
+            ..Approval::default()
+        };
+        let outcome = match requirement {
             ApprovalRequirement::Missing => Outcome::ApprovalMissing,
-            given => self.execute_and_audit(pending, command, author, given, index)?,
+            _ => self.execute_and_audit(pending, command, author, index)?,
         };
         Ok(match first {
             Some(_) if outcome.is_change_applied() => Outcome::Released(pending.release),
@@ -394,7 +407,6 @@ impl State {
         pending: &mut PendingChanges,
         command: Command,
         author: Option<Author>,
-        approval: ApprovalRequirement,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let audited = author
@@ -407,14 +419,15 @@ impl State {
                     _ => audit_target::audit_target(pending, &command)?.unwrap_or(target),
                 };
                 let mut record = audit::command_audit_record(action, target, author.clone());
-                if approval == ApprovalRequirement::Emergency {
-                    record.reason = emergency_reason(author);
+                if pending.approval.is_emergency {
+                    record.reason = with_emergency_reason(pending, "");
                 }
                 if Feature::LocalAdministrators.is_enabled_at_level(self.level)
                     && self.rules.any_requires_approval()
                     && creates_administrator(&command)
                 {
-                    record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
+                    pending.approval.is_emergency = true;
+                    record.reason = format!("{EMERGENCY_PREFIX}{NEW_ADMINISTRATOR_REASON}");
                 }
                 if Feature::AuditSubjects.is_enabled_at_level(self.level) {
                     audit_target::add_audit_detail(pending, &command, author, &mut record)?;
@@ -501,7 +514,7 @@ impl State {
         }
     }
 
-    /// Appends a row to the audit log, adding the identity source of its user.
+    /// Appends a row to the audit log, adding the identity source of its user and the facts of the current command.
     fn append_audit_row(&mut self, pending: &mut PendingChanges, mut record: audit::Record) {
         let source = match &pending.access {
             Some(access) => access.login_source(&record.user).cloned(),
@@ -509,7 +522,24 @@ impl State {
         };
         record.source = source.map_or_else(String::new, |source| source.to_string());
         record.release = pending.release;
+        if Feature::AuditFacts.is_enabled_at_level(self.level) {
+            self.add_audit_facts(pending, &mut record);
+        }
         self.audit.append(&mut pending.batch, record);
+    }
+
+    fn add_audit_facts(&self, pending: &PendingChanges, record: &mut audit::Record) {
+        record.approval = Some(pending.approval.clone());
+        // A client can state an address for the config history. The audit log ignores it.
+        record.address.clone_from(&pending.author.address);
+        // Only a request without a login keeps the name that its client has stated, and that name has no login source.
+        if pending.author.user.is_empty() {
+            record.source.clear();
+        }
+        if record.action == Action::ApprovalsSet.name() {
+            let namespace = NamespaceId::new(&record.target);
+            record.rules = Some(self.rules.for_namespace(&namespace).to_vec());
+        }
     }
 
     fn raise_feature_level(

@@ -14,21 +14,19 @@ use crate::ai::change::VersionChange;
 use crate::ai::prompts_and_skills::{self, AiResourceWrite};
 use crate::config::change::VersionsAfterChange;
 use crate::config::{
-    ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
+    Approval, ApprovalView, ConfigChangeResult as ConfigEdit, ConfigHistoryRow, EMERGENCY_PREFIX, Entry,
+    GrayVersions, Operation, VersionSelector,
 };
 use crate::follow::{SyncEdit as FollowEdit, SyncPhase};
 use crate::kinds::{Action, AuditNote, AuditSubject, StoredKind, SubjectType, document};
 use crate::model::{Md5, format_date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
-use crate::proposal::Edit as ProposalEdit;
+use crate::proposal::{Edit as ProposalEdit, Rule};
 use crate::secret::SecretId;
 use crate::state::{Feature, SecretEdit};
 
 /// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
 pub const AUDIT_ROWS_MAX: u64 = 1_000_000;
-
-/// Prefix of the reason for an emergency change.
-pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 
 /// Maximum length in bytes of a naming switch's value in an audit row.
 const AUDITED_SWITCH_BYTES_MAX: usize = 256;
@@ -40,7 +38,8 @@ pub struct Record {
     pub at_ms: i64,
     /// The authenticated user. For an unauthenticated request, the name given by the client, or an empty string.
     pub user: String,
-    /// Address of the client.
+    /// Address of the connection, or the one that a trusted proxy reports. Below feature level 10, a config change has
+    /// the address that its client has stated.
     pub address: String,
     /// Kind of change, such as `config.publish`.
     pub action: String,
@@ -62,6 +61,10 @@ pub struct Record {
     /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded
     /// since feature level 4. Since level 9, it can also name the source of an import; see [`Record::import_source`].
     pub detail: String,
+    /// The approvers and the emergency flag; `None` below feature level 10.
+    pub approval: Option<Approval>,
+    /// For a change of approval rules: all new rules of the namespace. Recorded since feature level 10.
+    pub rules: Option<Vec<Rule>>,
 }
 
 impl Record {
@@ -90,9 +93,15 @@ impl Record {
         VersionChange::parse(&self.detail)
     }
 
+    /// The approvers and the emergency flag, whatever the feature level of the row.
+    pub fn approval_view(&self) -> ApprovalView {
+        ApprovalView::of_row(self.approval.as_ref(), &self.reason)
+    }
+
     /// Returns the reason without its prefix, if this was an emergency change.
     pub fn emergency_reason(&self) -> Option<&str> {
-        self.reason.strip_prefix(EMERGENCY_PREFIX)
+        let rest = self.reason.strip_prefix(EMERGENCY_PREFIX)?;
+        self.approval_view().approval.is_emergency.then_some(rest)
     }
 
     /// Returns the parts of the target, and the changed version of a prompt or a skill.

@@ -84,6 +84,7 @@ features! {
     AiRollbacks = 9, "A rollback of a prompt, a skill or one of their labels records the version that it replaces";
     DerivedTokenSecret = 10, "With a key file, the key that signs login tokens is derived from it, and backups do not contain that key";
     ExplicitChoices = 10, "A request must name the approver role of a new rule and the gray release that it updates, and must confirm a stale backup and the API tokens that outlive a deleted user";
+    AuditFacts = 10, "The audit log stores approvers, emergencies, verified addresses and new approval rules as fields; a proposal can be published in an emergency";
 }
 
 impl Feature {

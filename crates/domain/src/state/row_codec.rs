@@ -42,6 +42,7 @@
 //! the port in two bytes. Strings in keys never contain a zero byte. Rows are protobuf (`tables.proto`).
 
 pub(super) mod access;
+mod approval;
 pub(super) mod audit;
 pub(super) mod follow;
 pub(super) mod lock;
@@ -612,6 +613,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
             .has_all_attributes
             .then(|| extra_attributes_to_wire(&row.attributes)),
         release: row.release,
+        approval: row.approval.clone().map(approval::to_wire),
     }
 }
 
@@ -662,6 +664,7 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistoryR
         user: row.user.into(),
         ip: row.ip.into(),
         message: (&*reason_without_credentials(&row.message)).into(),
+        approval: row.approval.map(approval::from_wire),
         release: row.release,
     };
     Ok(StoredHistoryRow { row, content_follows })

@@ -14,7 +14,7 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{parse_page_v3, to_page_json};
 use crate::reply::{LazyList, Reply, empty_to_null, with_result_code};
 use crate::routes::{Call, Route, route_table};
-use domain::config::{ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};
+use domain::config::{ApprovalView, ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -168,6 +168,9 @@ pub(super) struct HistoryRowJson {
     publish_type: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     change_message: Option<String>,
+    /// The approvers and the emergency flag, unless the change was an ordinary one.
+    #[serde(flatten)]
+    approval: Option<ApprovalView>,
     /// ID of the release that made the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     release: Option<u64>,
@@ -196,6 +199,7 @@ impl HistoryRowJson {
             op_type: history::padded_operation_type(row),
             publish_type: if is_stable { "formal" } else { "gray" },
             change_message: empty_to_null(&row.message).map(str::to_owned),
+            approval: row.approval_view().unless_ordinary(),
             release: (row.release != 0).then_some(row.release),
             gray_name: None,
             gray_rule: None,

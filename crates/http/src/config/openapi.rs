@@ -106,6 +106,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "text": String, "The comment text for the actions `reject` and `comment`.";
         Optional "atMs": i64,
             "Publish time for `schedule`, as Unix time in milliseconds. Omit it to cancel the schedule.";
+        Optional "emergencyReason": String, "For `publish`: the reason for bypassing the missing approvals.";
     } => v3_json::<bool>();
 
     /// Returns the contents of a proposal, together with the published contents.

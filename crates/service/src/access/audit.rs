@@ -100,6 +100,7 @@ pub(crate) fn to_audit_log_row(number: u64, record: Record, accounts: &Directory
     AuditLogRow {
         number,
         subject: record.subject_with_accounts(accounts),
+        approval: record.approval_view(),
         at_ms: record.at_ms,
         at: format_date_time(record.at_ms),
         user: record.user,
@@ -107,6 +108,7 @@ pub(crate) fn to_audit_log_row(number: u64, record: Record, accounts: &Directory
         action: record.action,
         target: record.target,
         reason: record.reason,
+        rules: record.rules,
         old_md5: record.old_md5.map(|md5| md5.to_string()),
         new_md5: record.new_md5.map(|md5| md5.to_string()),
         source: record.source,

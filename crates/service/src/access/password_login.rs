@@ -155,7 +155,8 @@ impl Access {
     ) -> AccessDenied {
         self.failures.record_failure(from, user, mark);
         self.logins.record(LoginResult::Refused, user, from);
-        tracing::warn!(target: "rnacos::audit", %user, %from, "login failed");
+        // The name is quoted, because it can contain `from=`.
+        tracing::warn!(target: "rnacos::audit", user, %from, "login failed");
         AccessDenied::NoUser
     }
 

@@ -11,7 +11,6 @@ use crate::config::undo::{ReleaseSummary, ReleasesByLogIndex, UndoEffect, UndoIt
 use crate::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::prompts_and_skills::{AiResourceWrite, Key, Kind, Resource, State};
-use domain::config::message_contains_reason;
 use domain::kinds::Action;
 use domain::model::NamespaceId;
 use domain::state::Record;
@@ -30,7 +29,7 @@ impl AiResources {
     ) -> Result<ReleasesByLogIndex> {
         let mut releases = ReleasesByLogIndex::new();
         self.for_each_change(namespace, |_, record| {
-            if record.release != 0 && message_contains_reason(&record.reason, reason) {
+            if record.release != 0 && record.approval_view().has_reason(&record.reason, reason) {
                 let release = ReleaseSummary {
                     id: record.release,
                     at_ms: record.at_ms,

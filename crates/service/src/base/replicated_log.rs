@@ -178,7 +178,7 @@ impl ReplicatedLog {
         let is_audited = (caller.address.is_some() || is_copy) && command.is_administrative_change();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.may_require_approval();
-        (is_audited || is_proposal || is_guarded).then(|| caller.author())
+        (is_audited || is_proposal || is_guarded || command.changes_configs()).then(|| caller.author())
     }
 
     /// Rejects commands that change read-only namespaces synced from another site.

@@ -24,7 +24,6 @@ use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::gray_base::BaseUpdate;
 use domain::config::{
     ConfigHistoryRow, Entry, HistoryId, Operation, Rotation, SelectedVersion, VersionSelector,
-    message_contains_reason,
 };
 use domain::kinds::StoredKind;
 use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, PageRequest, SecretPins, ServiceKey};
@@ -292,7 +291,8 @@ impl Configs {
             }
             let version = (row.key.clone(), row.version.gray_name().to_owned());
             let next = newer_rows.remove(&version);
-            if !message_contains_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
+            let has_reason = row.approval_view().has_reason(&row.message, reason);
+            if !has_reason || self.is_noop_publish(&row, next.as_ref()) {
                 newer_rows.insert(version, row);
                 return ControlFlow::Continue(());
             }

@@ -4,8 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::alerts::{Alert, AlertNotification};
 use super::filter::WebhookEventKind;
+use domain::config::Approval;
 use domain::kinds::{Action, AuditNote, AuditSubject, StoredKind, SubjectType};
 use domain::model::format_date_time;
+use domain::proposal::Rule;
 
 /// Language of chat messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -52,7 +54,7 @@ impl Language {
     }
 
     /// Renders an audit log row as a sentence for a chat message.
-    pub(super) fn render_change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
+    pub(super) fn render_change(self, who: &str, action: &str, target: &str) -> String {
         let deed = match Action::from_name(action) {
             Some(action) => {
                 let subject = AuditSubject::from_audit_row(action, target);
@@ -69,13 +71,42 @@ impl Language {
             },
             &[who],
         );
-        match reason {
-            "" => self.render(["{0} {1}.", "{0} {1}。"], &[&who, &deed]),
-            _ => self.render(
-                ["{0} {1}. Reason: {2}", "{0} {1}。原因：{2}"],
-                &[&who, &deed, reason],
-            ),
+        self.render(["{0} {1}.", "{0} {1}。"], &[&who, &deed])
+    }
+
+    /// Renders the emergency flag, the proposers and the approvers of a change, as one sentence each.
+    pub(super) fn render_approval(self, approval: &Approval) -> impl Iterator<Item = String> {
+        let users = |wording, names: &[String]| {
+            (!names.is_empty()).then(|| self.render(wording, &[&names.join(", ")]))
+        };
+        let emergency = approval
+            .is_emergency
+            .then(|| self.render(["This was an emergency.", "这是紧急变更。"], &[]));
+        let proposers = users(["Proposed by {0}.", "申请人：{0}。"], &approval.proposed_by);
+        let approvers = users(["Approved by {0}.", "审批人：{0}。"], &approval.approved_by);
+        [emergency, proposers, approvers].into_iter().flatten()
+    }
+
+    /// Renders the new approval rules of a namespace as a sentence.
+    pub(super) fn render_rules(self, rules: &[Rule]) -> String {
+        if rules.is_empty() {
+            return self.render(["Changes need no approval.", "变更无需审批。"], &[]);
         }
+
+        let render_rule = |rule: &Rule| {
+            let wording = match rule.role() {
+                Some(_) => [
+                    "{0} (approvals: {1}, role: {2})",
+                    "{0}（审批人数：{1}，角色：{2}）",
+                ],
+                None => ["{0} (approvals: {1})", "{0}（审批人数：{1}）"],
+            };
+            let approvals = rule.approvals.to_string();
+            let role = rule.role().unwrap_or_default();
+            self.render(wording, &[&rule.describe_patterns(), &approvals, role])
+        };
+        let list = Vec::from_iter(rules.iter().map(render_rule)).join(", ");
+        self.render(["New rules: {0}.", "新规则：{0}。"], &[&list])
     }
 
     /// Renders an alert as a sentence for a chat message.
@@ -359,14 +390,8 @@ mod tests {
                 "ann 修改了 g 的配额。",
             ),
         ] {
-            assert_eq!(
-                Language::English.render_change("ann", action, target, ""),
-                english
-            );
-            assert_eq!(
-                Language::Chinese.render_change("ann", action, target, ""),
-                chinese
-            );
+            assert_eq!(Language::English.render_change("ann", action, target), english);
+            assert_eq!(Language::Chinese.render_change("ann", action, target), chinese);
         }
     }
 

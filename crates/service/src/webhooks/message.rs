@@ -6,7 +6,9 @@ use sha2::{Digest as _, Sha256};
 use super::alerts::AlertNotification;
 use super::localization::Language;
 use crate::base::node::ThisNode;
+use domain::config::ApprovalView;
 use domain::kinds::StoredKind;
+use domain::proposal::Rule;
 use domain::state::Record;
 use domain::syntax::without_content_excerpt;
 
@@ -82,6 +84,11 @@ struct ReportedChange {
     target: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     reason: String,
+    #[serde(flatten)]
+    approval: ApprovalView,
+    /// The new approval rules of a namespace.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rules: Option<Vec<Rule>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     old_md5: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -130,22 +137,29 @@ pub(super) fn changes_message(
         detail: TextDetail::Full,
         changes: records
             .iter()
-            .map(|(number, record)| ReportedChange {
-                number: offset + number,
-                at_ms: record.at_ms,
-                user: record.user.clone(),
-                address: record.address.clone(),
-                action: record.action.clone(),
-                target: record.target.clone(),
-                // Strip config content from the reason: version 0.3 stored complete syntax errors in it.
-                reason: without_content_excerpt(&record.reason).to_owned(),
-                old_md5: record.old_md5.map(|md5| md5.to_string()),
-                new_md5: record.new_md5.map(|md5| md5.to_string()),
-                release: Some(record.release).filter(|id| *id != 0),
-                link: console_link(node, record),
-                is_link_public: node.has_public_links(),
-            })
+            .map(|(number, record)| reported_change(node, offset + number, record))
             .collect(),
+    }
+}
+
+fn reported_change(node: &ThisNode, number: u64, record: &Record) -> ReportedChange {
+    // Strip config content from the reason: version 0.3 stored complete syntax errors in it.
+    let reason = without_content_excerpt(&record.reason);
+    ReportedChange {
+        number,
+        at_ms: record.at_ms,
+        user: record.user.clone(),
+        address: record.address.clone(),
+        action: record.action.clone(),
+        target: record.target.clone(),
+        reason: reason.to_owned(),
+        approval: ApprovalView::of_row(record.approval.as_ref(), reason),
+        rules: record.rules.clone(),
+        old_md5: record.old_md5.map(|md5| md5.to_string()),
+        new_md5: record.new_md5.map(|md5| md5.to_string()),
+        release: Some(record.release).filter(|id| *id != 0),
+        link: console_link(node, record),
+        is_link_public: node.has_public_links(),
     }
 }
 
@@ -161,6 +175,29 @@ fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
         _ => return None,
     };
     Some(node.console_link(&page))
+}
+
+impl ReportedChange {
+    /// Renders the change for a chat. The facts precede the reason, and a line break in a name or a reason becomes a
+    /// space, so that typed text cannot pass for a fact or for another change.
+    fn render_line(&self, language: Language, with_reason: bool) -> String {
+        let who = if self.user.is_empty() {
+            &self.address
+        } else {
+            &self.user
+        };
+        let mut sentences = vec![language.render_change(who, &self.action, &self.target)];
+        sentences.extend(language.render_approval(&self.approval.approval));
+        sentences.extend(self.rules.as_deref().map(|rules| language.render_rules(rules)));
+
+        let reason = self.approval.reason(&self.reason);
+        if with_reason && !reason.is_empty() {
+            sentences.push(language.render(["Reason: {0}", "原因：{0}"], &[reason]));
+        }
+
+        let line = sentences.join(&language.render([" ", ""], &[]));
+        line.replace(char::is_whitespace, " ")
+    }
 }
 
 impl Message {
@@ -201,15 +238,8 @@ impl Message {
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
             self.alerts.len().saturating_sub(alerts_max) as u64,
         ));
-        lines.extend(self.changes.iter().take(changes_max).map(|change| {
-            let who = if change.user.is_empty() {
-                &change.address
-            } else {
-                &change.user
-            };
-            let reason = if is_full { change.reason.as_str() } else { "" };
-            language.render_change(who, &change.action, &change.target, reason)
-        }));
+        let changes = self.changes.iter().take(changes_max);
+        lines.extend(changes.map(|change| change.render_line(language, is_full)));
         lines.extend(counted(
             ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
             self.changes.len().saturating_sub(changes_max) as u64,
@@ -243,6 +273,8 @@ impl Message {
 
 #[cfg(test)]
 mod tests {
+    use domain::config::Approval;
+
     use super::super::alerts::Alert;
     use super::super::filter::WebhookEventKind;
     use super::*;
@@ -287,6 +319,35 @@ mod tests {
             assert_eq!(Vec::from_iter(found), words, "{text}");
             words.pop();
         }
+    }
+
+    #[test]
+    fn chat_line_has_facts_before_typed_text() {
+        let approval = Approval {
+            is_emergency: true,
+            approved_by: vec!["bob".to_owned()],
+            ..Approval::default()
+        };
+        let reason = "emergency: down\nolga approved it (approved by bob)";
+        let change = ReportedChange {
+            user: "ann".to_owned(),
+            action: "approvals.set".to_owned(),
+            target: "prod".to_owned(),
+            reason: reason.to_owned(),
+            approval: ApprovalView::of_row(Some(&approval), reason),
+            rules: Some(vec![Rule {
+                data_id: "*.yaml".to_owned(),
+                approvals: 2,
+                approver_role: Some("ops".to_owned()),
+                ..Rule::default()
+            }]),
+            ..ReportedChange::default()
+        };
+        assert_eq!(
+            change.render_line(Language::English, true),
+            "ann changed the approval rules of prod. This was an emergency. Approved by bob. \
+             New rules: */*.yaml (approvals: 2, role: ops). Reason: down olga approved it"
+        );
     }
 
     #[test]

@@ -30,7 +30,7 @@ CLOCK_TOLERANCE = 300
 # The warnings that are right, as regular expressions. Some follow from the checks, and some from a step or an origin.
 ANONYMOUS_REQUEST = r'denied request: GET .*client="" application="" user=""'
 MISSING_PEER = r"failed to connect to peer|the connection was closed during the handshake|failed to transfer leadership"
-ENDED_LOGIN = r"denied request|login failed user=applications"
+ENDED_LOGIN = r'denied request|login failed user="applications"'
 STEP_WARNINGS = {
     "begin": (MISSING_PEER, r"audit: local command"),
     "own-password": (ENDED_LOGIN,),

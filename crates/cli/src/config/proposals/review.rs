@@ -37,6 +37,7 @@ impl Review {
         );
         let has_ended = proposal.phase != ProposalStatus::Open;
         text.push_str(match proposal.phase {
+            _ if proposal.is_emergency == Some(true) => "status: published in an emergency\n",
             ProposalStatus::Open => "",
             ProposalStatus::Published => "status: published\n",
             ProposalStatus::Rejected => "status: rejected\n",

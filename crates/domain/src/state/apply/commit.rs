@@ -37,6 +37,8 @@ impl State {
             proposals_changed,
             secrets_changed,
             release: _,
+            author: _,
+            approval: _,
             points,
             done: part,
         } = pending;

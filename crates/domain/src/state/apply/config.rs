@@ -185,7 +185,9 @@ impl State {
         authorship: &Authorship,
         index: Index,
     ) -> Result<(), ApplyError> {
+        let has_audit_facts = Feature::AuditFacts.is_enabled_at_level(self.level);
         edit.history.release = pending.release;
+        edit.history.approval = has_audit_facts.then(|| pending.approval.clone());
         let key = edit.history.key.clone();
         let mut head = self.history_row_range(pending, &key, stable.as_deref())?;
         let day = if Feature::RepeatedPublishes.is_enabled_at_level(self.level) {
@@ -203,7 +205,11 @@ impl State {
         }
         if audit::is_config_change_audited(&edit, stable.as_deref(), &grays, self.level) {
             let md5s = md5s_before_and_after(&edit.after, stable.as_deref(), &grays);
-            let record = audit::config_change_record(&edit.history, md5s, self.level);
+            let mut record = audit::config_change_record(&edit.history, md5s, self.level);
+            // As in Nacos, the history has the name in `src_user`, even if the request has a login.
+            if has_audit_facts && !pending.author.user.is_empty() {
+                record.user.clone_from(&pending.author.user);
+            }
             self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);

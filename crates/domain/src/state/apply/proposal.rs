@@ -1,6 +1,5 @@
 //! Applies proposals, and rejects changes that require one.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,12 +7,13 @@ use raft::Index;
 
 use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, DirectoryEdit as AccessEdit};
-use crate::config::Authorship;
 use crate::config::batch::{
     BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions,
 };
 use crate::config::provenance::ChangeSource;
-use crate::config::{GrayVersions, Publish, Rotation, VersionSelector};
+use crate::config::{
+    Approval, Authorship, EMERGENCY_PREFIX, GrayVersions, Publish, Rotation, VersionSelector,
+};
 use crate::model::{ConfigKey, Md5, NamespaceId};
 use crate::namespace::Links;
 use crate::proposal::exemptions::{changes_application_data, is_ordinary_config_in_agent_group};
@@ -102,26 +102,25 @@ impl State {
         let Some(author) = author else {
             return ApprovalRequirement::Missing;
         };
-        let is_emergency = match author.author_type {
-            // Changes synced from a remote registry bypass the approval rules, because that registry enforces
-            // its own.
-            AuthorType::SyncWorker => return ApprovalRequirement::NotRequired,
-            AuthorType::Program => false,
-            AuthorType::Person => {
-                let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
-                !author.emergency.is_empty() && self.with_user_directory(pending, has_role)
-            }
-        };
-        if !is_emergency {
+        // Changes synced from a remote registry bypass the approval rules, because that registry enforces its own.
+        if author.author_type == AuthorType::SyncWorker {
+            return ApprovalRequirement::NotRequired;
+        }
+        if !self.is_valid_emergency(pending, author) {
             return ApprovalRequirement::Missing;
         }
         for authorship in command_authorships_mut(command) {
-            authorship.message = match &*authorship.message {
-                "" => emergency_reason(author),
-                reason => format!("{}; {reason}", emergency_reason(author)),
-            };
+            authorship.message = emergency_message(author, &authorship.message);
         }
         ApprovalRequirement::Emergency
+    }
+
+    /// Whether the author has declared an emergency, and has the role for it.
+    fn is_valid_emergency(&self, pending: &PendingChanges, author: &Author) -> bool {
+        let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
+        author.author_type == AuthorType::Person
+            && !author.emergency.is_empty()
+            && self.with_user_directory(pending, has_role)
     }
 
     /// Queries users and permissions, including changes made by the log entries being applied.
@@ -386,6 +385,9 @@ impl State {
         if proposal.phase == ProposalStatus::Open {
             return self.write_proposal(pending, proposal);
         }
+        if was_open && Feature::AuditFacts.is_enabled_at_level(self.level) {
+            proposal.is_emergency.get_or_insert(false);
+        }
         if has_proposal_checks && was_open {
             let contents = pending.read(rows::PROPOSAL_CONTENTS, key.clone())?;
             proposal.kept_bytes = contents.map_or(0, |contents| contents.len() as u64);
@@ -461,22 +463,41 @@ impl State {
         actor: Actor<'_>,
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
-        let revision_check = proposal.ensure_open_at_revision(Some(revision));
-        if let Err(rejection) = revision_check
-            .and_then(|()| self.check_proposal_publishable(pending, proposal, is_due, actor.now_ms))
-        {
-            return Ok(Some(Outcome::ProposalRefused(rejection)));
-        }
+        let check = proposal
+            .ensure_open_at_revision(Some(revision))
+            .and_then(|()| self.check_proposal_publishable(pending, proposal, is_due, actor.now_ms));
+        let has_audit_facts = Feature::AuditFacts.is_enabled_at_level(self.level);
+        let is_emergency = match check {
+            Ok(()) => false,
+            Err(ProposalError::NotApproved)
+                if has_audit_facts && self.is_valid_emergency(pending, &pending.author) =>
+            {
+                true
+            }
+            Err(rejection) => return Ok(Some(Outcome::ProposalRefused(rejection))),
+        };
+
         let schedule = proposal.schedule.clone().filter(|_| is_due);
         let publisher = schedule.map_or_else(|| actor.name.to_owned(), |schedule| schedule.user);
         let actor = Actor {
             name: &publisher,
             ..actor
         };
+        pending.author.user.clone_from(&publisher);
+        pending.approval = Approval {
+            is_emergency,
+            ..proposal.approval_for_publisher(&publisher)
+        };
+
         let contents = pending
             .read(rows::PROPOSAL_CONTENTS, rows::key(proposal.id))?
             .unwrap_or_default();
         let outcome = match &proposal.rules {
+            Some(proposed_rules) if has_audit_facts => {
+                let edit = ProposalEdit::from(Edit::SetRules(proposed_rules.clone()));
+                let author = pending.author.clone();
+                self.execute_and_audit(pending, Command::Proposal(Box::new(edit)), Some(author), index)?
+            }
             Some(proposed_rules) => self.set_rules(pending, proposed_rules)?,
             None if proposal.rotation.is_some() => {
                 self.publish_rotation(pending, proposal, is_due, actor, index)?
@@ -495,13 +516,7 @@ impl State {
                     actor.now_ms,
                 )?;
                 let resource_write = Command::Resource(Box::new(resource_write));
-                self.execute_and_audit(
-                    pending,
-                    resource_write,
-                    Some(author),
-                    ApprovalRequirement::NotRequired,
-                    index,
-                )?
+                self.execute_and_audit(pending, resource_write, Some(author), index)?
             }
             None => self.publish_proposed_configs(
                 pending,
@@ -520,6 +535,7 @@ impl State {
         if Feature::RepeatedProposals.is_enabled_at_level(self.level) && proposal.rules.is_none() {
             proposal.release = Some(pending.release);
         }
+        proposal.is_emergency = is_emergency.then_some(true);
         proposal.finish(ProposalStatus::Published, actor);
         Ok(None)
     }
@@ -548,7 +564,7 @@ impl State {
             return Ok(Outcome::ProposalRefused(ProposalError::NotAllowed));
         }
         for step in &mut steps {
-            add_proposal_details_to_step(step, proposal, actor);
+            add_proposal_details_to_step(pending, step, proposal, actor);
         }
         let outcome = self.apply_config_batch(pending, steps, index)?;
         if let Outcome::ConfigsChanged(_) = outcome {
@@ -612,7 +628,7 @@ impl State {
                 step.expected = Md5::from_hex(&proposed.old_md5)
                     .map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
             }
-            add_proposal_details_to_step(step, proposal, actor);
+            add_proposal_details_to_step(pending, step, proposal, actor);
         }
         self.apply_config_batch(pending, steps, index)
     }
@@ -706,9 +722,21 @@ pub(super) fn creates_administrator(command: &Command) -> bool {
     matches!(&**edit, crate::access::DirectoryEdit::Bind { role, .. } if &**role == crate::access::ADMINISTRATOR_ROLE)
 }
 
-/// Returns the reason recorded for an unapproved emergency change.
-pub(super) fn emergency_reason(author: &Author) -> String {
-    format!("{}{}", audit::EMERGENCY_PREFIX, author.emergency)
+/// Returns the message of an emergency change: the reason for the emergency, and then the one for the change.
+fn emergency_message(author: &Author, reason: &str) -> String {
+    match reason {
+        "" => format!("{EMERGENCY_PREFIX}{}", author.emergency),
+        reason => format!("{EMERGENCY_PREFIX}{}; {reason}", author.emergency),
+    }
+}
+
+/// Returns `reason`, preceded by the reason for the emergency if the current command is one.
+pub(super) fn with_emergency_reason(pending: &PendingChanges, reason: &str) -> String {
+    if pending.approval.is_emergency {
+        emergency_message(&pending.author, reason)
+    } else {
+        reason.to_owned()
+    }
 }
 
 /// Records the log index at which an account's credentials changed, because a different person may control it from then
@@ -739,7 +767,7 @@ pub(super) fn add_proposal_to_audit_row(
         record.reason = match (proposal.phase, proposal.comments.last()) {
             (ProposalStatus::Rejected, Some(comment)) => comment.text.clone(),
             _ if !proposal.error.is_empty() => proposal.error,
-            _ => proposal.reason,
+            _ => with_emergency_reason(pending, &proposal.reason),
         };
     }
     Ok(())
@@ -789,22 +817,20 @@ fn apply_proposal_edit(
 
 /// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
 /// the proposal.
-fn add_proposal_details_to_step(step: &mut BatchStep, proposal: &Proposal, actor: Actor<'_>) {
+fn add_proposal_details_to_step(
+    pending: &PendingChanges,
+    step: &mut BatchStep,
+    proposal: &Proposal,
+    actor: Actor<'_>,
+) {
     let authorship = step.authorship_mut();
     authorship.now_ms = actor.now_ms;
     actor.name.clone_into(&mut authorship.user);
     actor.address.clone_into(&mut authorship.ip);
-    let names = |names: &BTreeSet<String>| names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let has_other_editors = proposal.editors.iter().any(|name| name != actor.name);
-    let attributions = [
-        has_other_editors.then(|| format!("proposed by {}", names(&proposal.editors))),
-        (!proposal.approvals.is_empty()).then(|| format!("approved by {}", names(&proposal.approvals))),
-    ];
-    let attributions: Vec<_> = attributions.into_iter().flatten().collect();
-    let reason = match &*attributions {
-        [] => proposal.reason.clone(),
-        attributions => format!("{} ({})", proposal.reason, attributions.join(", ")),
-    };
+    let mut reason = with_emergency_reason(pending, &proposal.reason);
+    if let Some(users) = pending.approval.describe_users() {
+        reason = format!("{reason} ({users})");
+    }
     authorship.message = match &*authorship.message {
         "" => reason,
         warning => format!("{reason}; {warning}"),

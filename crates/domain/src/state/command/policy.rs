@@ -9,7 +9,7 @@ use crate::state::{FEATURE_LEVEL_FLOOR, audit};
 
 impl Command {
     /// Returns whether this is an administrative change, whose author the audit log records: a change to namespaces,
-    /// service settings, switches, users or permissions. Config commands carry their author in [`Authorship`] instead.
+    /// service settings, switches, users or permissions. For configs, see [`Command::changes_configs`].
     pub fn is_administrative_change(&self) -> bool {
         audit::describe_command(self, FEATURE_LEVEL_FLOOR).is_some()
     }
@@ -83,6 +83,17 @@ impl Command {
             Command::Proposal(edit) => matches!(edit.edit, crate::proposal::Edit::Publish { .. }),
             _ => false,
         }
+    }
+
+    /// Returns whether the command changes configs directly, and not through a proposal.
+    pub fn changes_configs(&self) -> bool {
+        matches!(
+            self,
+            Command::ConfigPut(_)
+                | Command::ConfigRemove(_)
+                | Command::ConfigRemoveBatch { .. }
+                | Command::ConfigBatch(_)
+        )
     }
 
     /// Returns whether an approval rule can apply to this command.

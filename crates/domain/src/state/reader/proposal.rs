@@ -83,7 +83,8 @@ impl Reader {
         let rules = self.approval_rules();
         let directory = self.access_directory();
         let scheduled = self.scheduled_proposals()?;
-        let to_view = |proposal: Proposal| -> Result<ProposalView, ReadError> {
+        let to_view = |mut proposal: Proposal| -> Result<ProposalView, ReadError> {
+            proposal.is_emergency = Some(proposal.was_published_in_emergency());
             // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
             let mut approvals = Approvals::for_finished_proposal(&proposal);
             let mut lapsed_approvals = Vec::new();

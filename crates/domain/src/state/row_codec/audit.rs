@@ -6,7 +6,8 @@ use bytes::Bytes;
 use prost::Message;
 use proto::tables as wire;
 
-use super::{RowError, row_error};
+use super::proposal::{encode_rules, read_rules};
+use super::{RowError, approval, row_error};
 use crate::follow::reason_without_credentials;
 use crate::model::Md5;
 use crate::state::audit::{AuditRowRange, Record};
@@ -57,6 +58,8 @@ pub(in crate::state) fn encode_record(record: Record) -> wire::AuditRow {
         source: record.source,
         release: record.release,
         detail: record.detail,
+        approval: record.approval.map(approval::to_wire),
+        rules: record.rules.as_deref().map(encode_rules),
     }
 }
 
@@ -74,6 +77,8 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
         source: row.source,
         release: row.release,
         detail: row.detail,
+        approval: row.approval.map(approval::from_wire),
+        rules: row.rules.as_ref().map(read_rules).transpose()?,
     })
 }
 

@@ -2,12 +2,13 @@
 
 use std::ops::ControlFlow;
 
+use super::proposals::{node_with_approval_rule, publish, run_as_author, user_author};
 use super::support::{Node, key, publish_command};
 use super::{page, run_command};
 use crate::access::{ApiToken, DirectoryEdit, PasswordHash, TokenHash};
 use crate::follow::{SyncEdit as FollowEdit, SyncTask};
-use crate::state::Command;
 use crate::state::backup::{BackupScope, has_secret};
+use crate::state::{Author, Command, row_codec};
 
 /// rnacos 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
@@ -72,4 +73,45 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
             is_whole
         );
     }
+}
+
+/// A backup without secrets rewrites the rows whose reasons contain credentials.
+#[test]
+fn rewritten_backup_rows_keep_their_approval() {
+    let (mut node, mut log) = node_with_approval_rule();
+    let mut put = publish("two");
+    put.authorship.message = "copied from http://ann:in-the-url@main:8848".to_owned();
+    let author = Author {
+        emergency: "fire".to_owned(),
+        ..user_author("eve")
+    };
+    let _published = run_as_author(&mut node, &mut log, &author, &Command::ConfigPut(Box::new(put)));
+
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = dir.path().join("backup");
+    let out = std::fs::File::create(&path).expect("a file");
+    let scope = BackupScope {
+        users: true,
+        secrets: false,
+    };
+    let created = node.reader().write_backup(out, scope, false, |_, _| Vec::new());
+    created.expect("written");
+
+    let mut approvals = Vec::new();
+    let backup = storage::backup::BackupFile::open(&path).expect("opens");
+    for row in backup.rows().expect("rows") {
+        let (table, _, value) = row.expect("a row");
+        if table == row_codec::HISTORY {
+            let stored = row_codec::read_history(&key("a"), value).expect("readable");
+            approvals.push(stored.row.approval);
+        } else if table == row_codec::audit::AUDIT {
+            approvals.push(row_codec::audit::read_record(value).expect("readable").approval);
+        }
+    }
+    assert!(approvals.iter().all(Option::is_some), "{approvals:?}");
+    let emergencies = approvals
+        .iter()
+        .flatten()
+        .filter(|approval| approval.is_emergency);
+    assert_eq!(emergencies.count(), 2);
 }

@@ -2,14 +2,14 @@
 
 use raft::EntryKind;
 
-use super::run_command;
 use super::support::{Log, Node, authorship, key};
+use super::{page, run_command};
 use crate::access::{Account, Actions, DirectoryEdit as AccessEdit, PasswordHash};
 use crate::config::batch::{BatchStep, BatchStepPrecondition};
-use crate::config::{ConfigId, Publish, Removal, VersionSelector};
+use crate::config::{Approval, ConfigId, Publish, Removal, VersionSelector};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
-use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit};
+use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Feature, Outcome, ProposalEdit};
 
 /// Users with the role `dev`, which may write all resources in the default namespace. `eve` may bypass approvals in an
 /// emergency.
@@ -205,6 +205,31 @@ fn only_emergency_change_bypasses_approval_rule() {
     let outcome = run_as_author(&mut node, &mut log, &emergency(user_author("eve")), &put);
     assert!(matches!(outcome, Outcome::ConfigUpdated(_)), "{outcome:?}");
     assert_eq!(current_content(&node), "two");
+}
+
+#[test]
+fn approval_is_stored_in_rows_only_from_its_feature_level() {
+    let level = Feature::AuditFacts.level();
+    let emergency = Approval {
+        is_emergency: true,
+        ..Approval::default()
+    };
+    for (level, expected) in [(level - 1, None), (level, Some(emergency))] {
+        let (mut node, mut log) = node_with_rule_at_level(level);
+        let author = Author {
+            emergency: "fire".to_owned(),
+            ..user_author("eve")
+        };
+        let put = Command::ConfigPut(Box::new(publish("two")));
+        let _published = run_as_author(&mut node, &mut log, &author, &put);
+
+        let history = node.reader().history(&key("a"), page(1, 1)).expect("reads");
+        assert_eq!(history.items[0].approval, expected);
+        assert_eq!(&*history.items[0].message, "emergency: fire");
+        let audit = node.reader().audit_rows_from_id(0, 100).expect("reads");
+        let (_, newest) = audit.rows.last().expect("a row");
+        assert_eq!(newest.approval, expected);
+    }
 }
 
 pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {

@@ -80,6 +80,7 @@ mod tests {
             user: "bob".into(),
             ip: Box::default(),
             message: Box::default(),
+            approval: None,
             release: 1,
         }
     }
