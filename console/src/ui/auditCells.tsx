@@ -56,12 +56,6 @@ export function useTargetDetails(row: AuditRow): { target: Target; about: ReactN
   return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
 }
 
-/** Marks a change that bypassed an approval rule. */
-export function EmergencyMark({ row }: { row: AuditRow }) {
-  const { t } = useTranslation();
-  return row.isEmergency && <span className="tag emergency">{t('Emergency')}</span>;
-}
-
 /** Parts of a line, with commas. */
 export const Listed = ({ parts }: { parts: ReactNode[] }) =>
   parts.map((part, at) => (

@@ -11,9 +11,9 @@ import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import { punct } from '../lib/common/punctuation';
 import { PAGE_SIZE, initialVersionOf, fetchVersion } from '../lib/configs/historyVersions';
 import { lazyComponent } from '../lib/browser/lazyImport';
-import { reasonInWords } from '../lib/audit/changeReasons';
 import { changedPins } from '../lib/secrets/references';
 import { type AttributeChange, changedHistoricalAttributes } from '../lib/configs/releases';
+import { ChangeReason } from './changeReason';
 import { RollBackDialog } from './rollbackDialog';
 import { useCanRollBack } from './lazyChangeDialogs';
 import { Empty, Loaded } from './queryStates';
@@ -32,7 +32,8 @@ interface Change {
   after: string;
   type: string;
   attributes: AttributeChange[];
-  reason: string;
+  /** The row of the change, with its reason. */
+  listed: HistoryRow;
   /** Shows this change in the history. */
   search: string;
 }
@@ -74,7 +75,7 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
     after: operation === 'D' ? '' : (published.content ?? ''),
     type: typeof published.attributes?.['type'] === 'string' ? published.attributes['type'] : 'text',
     attributes: operation === 'U' ? changed : [],
-    reason: found.changeMessage ?? '',
+    listed: found,
     search: searchFor(pageItems, at),
   };
 }
@@ -108,7 +109,11 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
         {found =>
           found && (
             <>
-              {found.reason && <p>{reasonInWords(found.reason)}</p>}
+              {found.listed.changeMessage && (
+                <p>
+                  <ChangeReason change={found.listed} message={found.listed.changeMessage} />
+                </p>
+              )}
               <Attributes changed={found.attributes} />
               <Suspense fallback={<div className="editor" />}>
                 <Diff before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />

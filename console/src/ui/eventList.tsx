@@ -15,7 +15,8 @@ import { punct } from '../lib/common/punctuation';
 import { reasonOfRow } from '../lib/audit/changeReasons';
 import { PAGE_SIZE } from '../lib/configs/historyVersions';
 import { useSession } from '../session';
-import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useTargetDetails, useWho } from './auditCells';
+import { Listed, TargetName, WhenCell, WhoCell, useTargetDetails, useWho } from './auditCells';
+import { ApprovalMarks, EmergencyMark } from './changeReason';
 import { ChangeDialog, RollBackDialog, useCanRollBack } from './lazyChangeDialogs';
 import { Columns } from './tableColumns';
 import { NamespaceName } from './namespaceLabels';
@@ -120,7 +121,8 @@ function Act({
       <WhenCell ms={row.atMs} />
       <th scope="row">
         <TargetName target={target} />
-        <EmergencyMark row={row} />
+        <EmergencyMark change={row} />
+        <ApprovalMarks change={row} />
         <span className="under" title={row.action}>
           <Listed parts={[t(actionLabelOf(row)), ...about]} />
         </span>

@@ -8,7 +8,7 @@ import { matchesRollback, prepareRollback } from '../lib/configs/rollback';
 import { formatTimeWithSeconds } from '../lib/common/numberAndTimeFormat';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
-import { reasonInWords } from '../lib/audit/changeReasons';
+import { ChangeReason } from './changeReason';
 import { Empty, Loaded } from './queryStates';
 import { useNamespaceName } from './namespaceLabels';
 import { Dialog } from './dialogs';
@@ -80,9 +80,13 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
       onClose={onClose}
     >
       <p>
-        {change.after
-          ? [goal, reasonInWords(previous?.message)].filter(Boolean).join(punct(': '))
-          : t('That change created this config, so rolling back deletes it.')}
+        {change.after ? goal : t('That change created this config, so rolling back deletes it.')}
+        {change.after && previous?.message && (
+          <>
+            {punct(': ')}
+            <ChangeReason change={previous} message={previous.message} />
+          </>
+        )}
       </p>
       {laterChanges > 0 && (
         <p className="warn">{t('The {{count}} later changes are also reverted.', { count: laterChanges })}</p>

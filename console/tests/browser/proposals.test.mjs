@@ -390,7 +390,7 @@ test('a newly added rule updates the buttons, and emergency publishing requires 
   await page.locator('.cm-merge-b').waitFor();
   assert.equal(await page.getByText(/Propose again|[Rr]ejected/).count(), 0);
   await go(night.page, path);
-  await night.page.getByText('紧急发布：shop is down').waitFor();
+  await night.page.getByRole('row', { name: /紧急.*申请人 kim.*shop is down/ }).waitFor();
   assert.deepEqual([...wrong, ...night.wrong], []);
 });
 

@@ -165,7 +165,6 @@ export const changes: Record<string, string> = {
   'Undo…': '撤销…',
   'This change cannot be reverted.': '此变更无法撤销。',
   'Some changes cannot be reverted.': '其中一部分无法撤销。',
-  'Emergency: {{reason}}': '紧急发布：{{reason}}',
   'Reverted release {{number}}': '撤销发布 {{number}}',
   'proposed by {{names}}': '申请人 {{names}}',
   'approved by {{names}}': '审批人 {{names}}',
@@ -234,8 +233,6 @@ export const changes: Record<string, string> = {
   '{{user}} approved it': '{{user}} 批准',
   Timeline: '时间线',
   'Existing approvals are reset.': '此申请须重新审批。',
-  'Its changes were published in an emergency.': '其内容已紧急发布。',
-  'The proposal will be closed.': '此申请随后关闭。',
   'The rules already match this proposal. You can close it.':
     '审批规则已与申请的一致。无需再做任何操作，可以关闭此变更申请。',
   'The rules changed in the meantime. Propose the change again on the namespace page.':

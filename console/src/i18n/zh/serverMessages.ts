@@ -57,6 +57,8 @@ export const server: Record<string, string> = {
   'partOf must be the ID of one of your recent releases': 'partOf 必须是你最近一次发布的 ID',
   'an import cannot be submitted as a proposal: import into another namespace, then open a proposal to promote its configs':
     '导入不能提交审批：请先导入到另一个命名空间，再提交审批同步到目标',
+  'publishing a proposal in an emergency requires feature level 10: finish the upgrade of all nodes first':
+    '紧急发布变更申请需要功能级别 10：请先完成所有节点的升级',
   'an emergency change is published immediately: it cannot be proposed or scheduled':
     '紧急变更会立即发布：不能作为变更申请，也不能定时',
   "failed to parse the server's response: {}": '无法读取服务器的响应：{}',

@@ -1,4 +1,4 @@
-// Reasons in the history and the audit log. The server adds English words to those of the author.
+// Reasons in the history and the audit log. This file only translates them. Approvers and emergencies are fields.
 
 import i18next from 'i18next';
 import type { AuditRow } from '../../api/auditTypes';
@@ -10,8 +10,6 @@ const say = (text: string): string => text;
 
 /** Reasons that the server, the command line or the console has written. They are stored in English. */
 const PRODUCT_REASONS: [RegExp, string][] = [
-  [/^Its texts were published in an emergency\.$/, say('Published in an emergency')],
-  [/^Its rules were set in an emergency\.$/, say('Rules set in an emergency')],
   [/^administrator created while approval rules exist$/, say('administrator created while approval rules exist')],
   [/^set secret (?<name>\S+)$/, say('set secret {{name}}')],
   [/^roll back to version (?<version>\d+)$/, say('roll back to version {{version}}')],
@@ -34,12 +32,12 @@ function localizeProductReasons(text: string): string {
   return parts.length > 1 ? parts.map(localizeProductReasons).join('; ') : text;
 }
 
+/** The fields with which the server describes the approval of a change. */
+export type ApprovalFacts = Partial<Pick<AuditRow, 'isEmergency' | 'proposedBy' | 'approvedBy' | 'plainReason'>>;
+
 export interface Reason {
   /** The author's description. For an emergency publish, it begins with the reason for skipping approval. */
   words: string;
-  isEmergency: boolean;
-  proposedBy: string;
-  approvedBy: string;
   /** Id of the release that was reverted. */
   undoes: string;
   syntax: { format: string; line: string; column: string } | null;
@@ -53,17 +51,10 @@ export function partsOfReason(message: string): Reason {
     words = words.replace(pattern, '');
     return found ?? [];
   };
-  const isEmergency = cut(/^emergency: /).length > 0;
   const [, format, line = '', column = ''] = cut(/(?:^|; )no valid (\w+), line (\d+), column (\d+)$/);
-  const [, proposer, approver, onlyApprover] = cut(
-    / ?\((?:proposed by ([^()]*?)(?:, approved by ([^()]*))?|approved by ([^()]*))\)$/,
-  );
   const [, undoes = ''] = cut(/(?:^|; )undo: release (\d+)$/);
   return {
     words,
-    isEmergency,
-    proposedBy: proposer ?? '',
-    approvedBy: approver ?? onlyApprover ?? '',
     undoes,
     syntax: format ? { format, line, column } : null,
   };
@@ -71,20 +62,19 @@ export function partsOfReason(message: string): Reason {
 
 /** The whole reason in the language of the page. */
 export function reasonInWords(message?: string | null): string {
-  const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message ?? '');
-  const reason = localizeProductReasons(words);
+  const { words, undoes, syntax } = partsOfReason(message ?? '');
   const parts = [
-    isEmergency ? i18next.t('Emergency: {{reason}}', { reason }) : reason,
+    localizeProductReasons(words),
     undoes && i18next.t('Reverted release {{number}}', { number: undoes }),
-    proposedBy && i18next.t('proposed by {{names}}', { names: proposedBy }),
-    approvedBy && i18next.t('approved by {{names}}', { names: approvedBy }),
     syntax && i18next.t('syntax error in line {{line}}, column {{column}} ({{format}})', syntax),
   ];
   return parts.filter(Boolean).join(' · ');
 }
 
 /** The reason of an audit row. For a proposal that has missed its schedule, it is the server's error. */
-export function reasonOfRow({ action, reason = '' }: Pick<AuditRow, 'action' | 'reason'>): string {
+export function reasonOfRow(row: Pick<AuditRow, 'action' | 'reason' | 'plainReason'>): string {
+  const { action } = row;
+  const reason = row.plainReason ?? row.reason ?? '';
   if (action !== 'proposal.fail' && action !== 'proposal.withdraw') return reasonInWords(reason);
   const localized = localizeMessage(reason);
   return localized === formatMessage(reason.trim()) ? reasonInWords(reason) : localized;

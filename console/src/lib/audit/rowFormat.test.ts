@@ -15,8 +15,8 @@ const CONFIG: Subject = {
 };
 
 /** The label and the notes of a row, in English. */
-function describe(action: string, subject: Partial<Subject>): string[] {
-  const row = { action, subject: { ...CONFIG, ...subject } };
+function describe(action: string, subject: Partial<Subject>, rules?: AuditRow['rules']): string[] {
+  const row = { action, rules, subject: { ...CONFIG, ...subject } };
   const notes = notesOf(row, ms => new Date(ms).toISOString()).map(([text, values = {}]) =>
     text.replace(/{{(\w+)}}/g, (_, name: string) => String(values[name])),
   );
@@ -33,6 +33,19 @@ test('an activity row links to its target, and only a stable version has a diff'
   expect(of('secret.set', { type: 'secret' }).path).toBe('/secrets?namespaceId=prod');
   expect(of('permission.grant', { type: 'role', name: 'my team' }).path).toBe('/access/roles?role=my%20team');
   expect(of('user.delete', { type: 'user' }).path).toBeUndefined();
+});
+
+test('a change of approval rules lists the new ones', () => {
+  const rules = [
+    { groupName: '', dataId: '*.yaml', approvals: 2, approverRole: 'ops' },
+    { groupName: 'shop', dataId: '', approvals: 1 },
+  ];
+  expect(describe('approvals.set', {}, rules)).toEqual([
+    'Approval rules changed',
+    '*/*.yaml (approvals: 2, role: ops)',
+    'shop/* (approvals: 1)',
+  ]);
+  expect(describe('approvals.set', {}, [])).toEqual(['Approval rules changed', 'changes need no approval']);
 });
 
 test('proposals lead to their page, whatever they change', () => {

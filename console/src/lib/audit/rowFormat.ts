@@ -82,7 +82,8 @@ type Subject = AuditRow['subject'];
 type Note = Subject['notes'][number];
 
 /** The fields of an audit row that determine its action and target. */
-type Row = Pick<AuditRow, 'action' | 'subject'> & Partial<Pick<AuditRow, 'kind' | 'isEmergency' | 'name' | 'version'>>;
+type Row = Pick<AuditRow, 'action' | 'subject'> &
+  Partial<Pick<AuditRow, 'kind' | 'isEmergency' | 'name' | 'version' | 'rules'>>;
 
 const findNote = <Type extends Note['type']>({ notes }: Subject, type: Type) =>
   notes.find((note): note is Extract<Note, { type: Type }> => note.type === type);
@@ -248,9 +249,21 @@ function textsOfNote(note: Note, subject: Subject, formatTime: (ms: number) => s
   }
 }
 
+function textsOfRules(rules: NonNullable<Row['rules']>): NoteText[] {
+  if (rules.length === 0) return [[say('changes need no approval'), {}]];
+  return rules.map(({ groupName, dataId, approvals, approverRole: role }) => {
+    const values = { patterns: `${groupName || '*'}/${dataId || '*'}`, approvals };
+    return role
+      ? [say('{{patterns}} (approvals: {{approvals}}, role: {{role}})'), { ...values, role }]
+      : [say('{{patterns}} (approvals: {{approvals}})'), values];
+  });
+}
+
 /** The details of a row other than the name of its target. */
-export const notesOf = ({ subject }: Row, formatTime: (ms: number) => string): NoteText[] =>
-  subject.notes.flatMap(note => textsOfNote(note, subject, formatTime));
+export const notesOf = ({ subject, rules }: Row, formatTime: (ms: number) => string): NoteText[] => [
+  ...subject.notes.flatMap(note => textsOfNote(note, subject, formatTime)),
+  ...(rules ? textsOfRules(rules) : []),
+];
 
 export interface Target {
   /** The primary name: a config, service or user. */

@@ -42,6 +42,10 @@ const asInitialVersion = (row: HistoryRow, id: string): HistoryRow => ({
   srcUser: null,
   srcIp: null,
   changeMessage: '',
+  plainReason: undefined,
+  isEmergency: false,
+  proposedBy: [],
+  approvedBy: [],
   release: undefined,
 });
 

@@ -101,21 +101,17 @@ test('a client on a gray version does not count for the stable version', () => {
   });
 });
 
-test('server annotations are separated from the reason for a change', () => {
-  expect(
-    partsOfReason('more (a lot) (proposed by ann, bob, approved by eve); no valid YAML, line 1, column 4'),
-  ).toMatchObject({
+test('syntax warnings and undos are separated from the reason for a change', () => {
+  expect(partsOfReason('more (a lot); no valid YAML, line 1, column 4')).toMatchObject({
     words: 'more (a lot)',
-    proposedBy: 'ann, bob',
-    approvedBy: 'eve',
     syntax: { line: '1' },
   });
-  expect(partsOfReason(' (approved by eve)')).toMatchObject({ words: '', approvedBy: 'eve' });
-  expect(partsOfReason('emergency: down; undo: release 7')).toMatchObject({
-    words: 'down',
-    isEmergency: true,
-    undoes: '7',
-  });
+  expect(partsOfReason('down; undo: release 7')).toMatchObject({ words: 'down', undoes: '7' });
+});
+
+test('words about approvers and emergencies stay a part of the reason', () => {
+  const words = 'emergency: raise again (approved by olga)';
+  expect(partsOfReason(words)).toEqual({ words, undoes: '', syntax: null });
 });
 
 test('server messages use sentence case, and names keep their case', () => {

@@ -16,20 +16,12 @@ export type ProposedText = Schemas['ProposedContent'];
 /** A prompt or a skill before or after a proposed change. */
 export type Resource = Schemas['ResourceView'];
 
-/** The comment with which the console closes a proposal whose contents it has published in an emergency. */
-export const EMERGENCY = 'Its texts were published in an emergency.';
-
-/** The closing comment for an emergency change of approval rules. */
-export const EMERGENCY_RULES = 'Its rules were set in an emergency.';
-
 /** The last comment of the user who has ended a proposal. */
 export const closingComment = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined =>
   comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
 
-/** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
-export const isEmergencyPublished = (one: Proposal): boolean =>
-  (one.phase === 'rejected' || one.phase === 'withdrawn') &&
-  closingComment(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
+/** Whether it was published in an emergency. Below feature level 10, its phase is then `rejected` or `withdrawn`. */
+export const isEmergencyPublished = (one: Proposal): boolean => one.isEmergency === true;
 
 /** Whether the server would accept this user's approval, and does not have it yet. */
 export const canApprove = (one: Proposal, user: string | null): boolean =>

@@ -26,7 +26,7 @@ export async function grayReasonOf(name: ConfigName, gray: GrayVersion): Promise
     withMd5: true,
   });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
-  const reasonParts = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
+  const reasonParts = (row: HistoryRow) => partsOfReason(row.plainReason ?? row.changeMessage ?? '');
   // A gray version that an undo has restored keeps its earlier descriptions.
   const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !reasonParts(row).undoes);
   const since = start < 0 ? pageItems : pageItems.slice(0, start + 1);

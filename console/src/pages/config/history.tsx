@@ -13,7 +13,7 @@ import { replaced, earlierVersionWithSameContent } from '../../lib/configs/histo
 import { PAGE_SIZE, initialVersion, initialVersionOf, fetchVersion } from '../../lib/configs/historyVersions';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import type { GrayKey } from '../../lib/configs/publishedVersions';
-import { reasonInWords } from '../../lib/audit/changeReasons';
+import { ChangeReason } from '../../ui/changeReason';
 import { changedPins } from '../../lib/secrets/references';
 import { changeOf, changedHistoricalAttributes } from '../../lib/configs/releases';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -363,12 +363,11 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       <p>
         {row.storedIn
           ? t('Restores the oldest version in the history')
-          : [
-              row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }),
-              reasonInWords(row.changeMessage),
-            ]
-              .filter(Boolean)
-              .join(': ')}
+          : row.opType.trim() === 'D'
+            ? t('Deleted by {{user}}', { user })
+            : t('Version by {{user}}', { user })}
+        {row.changeMessage && ': '}
+        <ChangeReason change={row} message={row.changeMessage} />
       </p>
     </Release>
   );

@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import type { HistoryRow } from '../../api/configTypes';
 import type { Page } from '../../api/requests';
 import { formatTimeWithSeconds } from '../../lib/common/numberAndTimeFormat';
-import { reasonInWords } from '../../lib/audit/changeReasons';
+import { ChangeReason } from '../../ui/changeReason';
 import { PAGE_SIZE } from '../../lib/configs/historyVersions';
 import { Columns } from '../../ui/tableColumns';
 import { Pager } from '../../ui/pager';
@@ -140,7 +140,9 @@ export function Versions({
                   {one.publishType === 'gray' && (
                     <span className="under">{t('Gray version for {{who}}', { who: clientsOf(one) })}</span>
                   )}
-                  <span className="under">{reasonInWords(one.changeMessage)}</span>
+                  <span className="under">
+                    <ChangeReason change={one} message={one.changeMessage} />
+                  </span>
                 </th>
                 <td className="n">
                   <Time ms={one.modifyTime} isExact />

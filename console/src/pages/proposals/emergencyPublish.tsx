@@ -1,109 +1,70 @@
-// A proposal that cannot wait for its approvals: its contents or rules are published in an emergency, and it is closed.
+// A proposal that cannot wait for its approvals is published in an emergency.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, put } from '../../api/requests';
+import { put, reasonOf } from '../../api/requests';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
-import {
-  EMERGENCY,
-  EMERGENCY_RULES,
-  PROPOSALS,
-  type Proposal,
-  type ProposedText,
-} from '../../lib/proposals/proposalStatus';
-import { nameOf, fetchConfigRights } from '../../lib/configs/publishedVersions';
-import { type Change, revise, sendChanges } from '../../lib/configs/releases';
+import { PROPOSALS, type Proposal, type ProposedText, namespacesOf } from '../../lib/proposals/proposalStatus';
+import { sendChanges } from '../../lib/configs/releases';
 import { changesOf } from '../../lib/proposals/rebaseProposal';
-import { ANY_ROLE, APPROVALS, roleOf } from '../../lib/namespaces/approvalRules';
-import { useSession } from '../../session';
+import { APPROVALS } from '../../lib/namespaces/approvalRules';
+import { useRefresh, useSession } from '../../session';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
-import { Release } from '../../ui/release';
+import { WriteTarget } from '../../ui/namespaceLabels';
+import { Preview } from '../../ui/release/preview';
 import { canSkipApprovalIn } from '../namespaces/approvalRulesSummary';
 import { Rules } from './approvalRulesChange';
 
 interface Props {
   proposal: Proposal;
-  /** From the displayed revision. */
-  texts: ProposedText[];
-  onReadAgain: () => Promise<void>;
+  /** From the displayed revision. A proposal of approval rules has none. */
+  texts?: ProposedText[];
 }
 
-function close(id: number, isOwn: boolean, text: string): Promise<unknown> {
-  if (!isOwn) return put(PROPOSALS, { id, action: 'reject', text });
-  return put(PROPOSALS, { id, action: 'comment', text }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
-}
-
-export function EmergencyPublish({
-  proposal: { id, revision, configs, author, reason, needed },
-  texts,
-  onReadAgain,
-}: Props) {
-  const { t } = useTranslation();
-  const { user } = useSession();
-  const [changes, setChanges] = useState<Change[] | null>(null);
-  const name = nameOf(configs[0]!);
-  const { data: rights } = useQuery({ queryKey: ['rights', name], queryFn: () => fetchConfigRights(name) });
-  if (!rights?.emergency) return null;
-  return (
-    <>
-      <button
-        type="button"
-        className="button danger"
-        onClick={() =>
-          setChanges(
-            changesOf(
-              configs,
-              texts,
-              texts.map(one => normalizeLineEndings(one.content ?? '')),
-            ),
-          )
-        }
-      >
-        {t('Emergency publish…')}
-      </button>
-      {changes && (
-        <Release
-          title={t('Publish without approval?')}
-          action={t('Publish now')}
-          changes={changes}
-          send={route => (route.propose ? revise(id, revision, changes, route) : sendChanges(changes, route))}
-          allowed={{ ...rights, approvals: needed }}
-          begin={{ choice: 'emergency' }}
-          reason={reason}
-          done={t('Its changes were published in an emergency.')}
-          onDone={({ isProposed }) => (isProposed ? onReadAgain() : close(id, author === user, EMERGENCY))}
-          onConflict={onReadAgain}
-          onClose={() => setChanges(null)}
-        >
-          <p className="second">{t('The proposal will be closed.')}</p>
-        </Release>
-      )}
-    </>
+const proposedChanges = ({ proposal, texts = [] }: Props) =>
+  changesOf(
+    proposal.configs,
+    texts,
+    texts.map(text => normalizeLineEndings(text.content ?? '')),
   );
+
+/** For feature level 9: makes the changes without the proposal, and closes it with a comment that the server knows. */
+async function publishSeparately(props: Props, emergencyReason: string, isOwn: boolean): Promise<void> {
+  const { id, rules, reason } = props.proposal;
+  if (rules)
+    await put(APPROVALS, { namespaceId: rules.namespaceId, rules: JSON.stringify(rules.rules), emergencyReason });
+  else await sendChanges(proposedChanges(props), { reason, emergencyReason });
+
+  const text = rules ? 'Its rules were set in an emergency.' : 'Its texts were published in an emergency.';
+  if (isOwn)
+    await put(PROPOSALS, { id, action: 'comment', text }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
+  else await put(PROPOSALS, { id, action: 'reject', text });
 }
 
-export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) {
+export function EmergencyPublish(props: Props) {
+  const { proposal } = props;
   const { t } = useTranslation();
   const { user } = useSession();
+  const refresh = useRefresh();
   const [isAsked, setIsAsked] = useState(false);
   const [why, setWhy] = useState('');
-  const { id, revision, author } = proposal;
-  const { namespaceId, rules } = proposal.rules!;
+  const namespaces = namespacesOf(proposal);
   const { data: canSkipApproval } = useQuery({
-    queryKey: ['may hurry', namespaceId],
-    queryFn: () => canSkipApprovalIn(namespaceId),
+    queryKey: ['may hurry', namespaces[0]],
+    queryFn: () => canSkipApprovalIn(namespaces[0]!),
   });
-  const lower = async (): Promise<void> => {
-    const now = (await get(PROPOSALS, { id })).find(one => one.id === id);
-    // Do not overwrite rules that were changed concurrently. The page reports the conflict.
-    if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
-      const named = rules.map(rule => ({ ...rule, approverRole: roleOf(rule) || ANY_ROLE }));
-      await put(APPROVALS, { namespaceId, rules: JSON.stringify(named), emergencyReason: why.trim() });
-      await close(id, author === user, EMERGENCY_RULES);
+  const publish = async (): Promise<void> => {
+    const { id, revision, author } = proposal;
+    const emergencyReason = why.trim();
+    try {
+      await put(PROPOSALS, { id, revision, action: 'publish', emergencyReason });
+    } catch (error) {
+      if (reasonOf(error) !== 'feature-level') throw error;
+      await publishSeparately(props, emergencyReason, author === user);
     }
-    await onReadAgain();
+    await refresh();
   };
   if (!canSkipApproval) return null;
   return (
@@ -117,11 +78,11 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
           action={t('Publish now')}
           danger
           wide
-          onDo={lower}
+          onDo={publish}
           onClose={() => setIsAsked(false)}
         >
-          <Rules proposal={proposal} />
-          <p className="second">{t('The proposal will be closed.')}</p>
+          <WriteTarget ids={namespaces} />
+          {proposal.rules ? <Rules proposal={proposal} /> : <Preview changes={proposedChanges(props)} />}
           <Field
             name={t('Reason for skipping approval')}
             help={t('Shown in the history and the audit log, and sent to webhooks.')}

@@ -125,7 +125,7 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const { data } = useQuery({
     queryKey: ['release of', id],
     queryFn: () => releaseOf(proposal),
-    enabled: !rotation && stands && canPublish && !isEmergencyPublished(proposal),
+    enabled: !rotation && stands && canPublish && proposal.phase === 'published',
   });
   const release = rotation
     ? rights.one('w', 'secret', rotation.namespaceId, 'DEFAULT_GROUP', rotation.name) && rotation.release

@@ -24,7 +24,7 @@ import { PageHeader } from '../../ui/pageHeader';
 import { ProposalState, useTitleOf } from '../../ui/proposalLabels';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Named, Title, entryOf } from './configChange';
-import { EmergencyPublish, EmergencyRules } from './emergencyPublish';
+import { EmergencyPublish } from './emergencyPublish';
 import { Notes } from './notices';
 import { Revise } from './revise';
 import { Rules } from './approvalRulesChange';
@@ -120,10 +120,8 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
           </>
         }
       >
-        {rules && lacksApprovals && !isChanged && <EmergencyRules proposal={proposal} onReadAgain={onReadAgain} />}
-        {canRevise && lacksApprovals && (
-          <EmergencyPublish proposal={proposal} texts={texts} onReadAgain={onReadAgain} />
-        )}
+        {rules && lacksApprovals && !isChanged && <EmergencyPublish proposal={proposal} />}
+        {canRevise && lacksApprovals && <EmergencyPublish proposal={proposal} texts={texts} />}
         {canRevise && (
           <button
             type="button"

@@ -262,7 +262,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('another user') });
   const isEmergency = isEmergencyPublished(proposal);
-  const reason = phase === 'rejected' || isEmergency ? closingComment(proposal) : undefined;
+  const reason = phase === 'rejected' || (isEmergency && phase === 'withdrawn') ? closingComment(proposal) : undefined;
   const published = useWasPublishedOnSchedule(proposal)
     ? t('Published automatically on schedule')
     : t('{{user}} published it', by(endedBy));

@@ -14,9 +14,8 @@ import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { useDependencies } from '../../lib/services/dependencies';
 import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
-import { reasonInWords } from '../../lib/audit/changeReasons';
 import { useRights } from '../../session';
-import { EmergencyMark } from '../../ui/auditCells';
+import { ChangeReason } from '../../ui/changeReason';
 import { ChangeDialog, RollBackDialog, useCanRollBack } from '../../ui/lazyChangeDialogs';
 import { Time } from '../../ui/timestamp';
 
@@ -108,8 +107,8 @@ export function FailureCause({ service, sinceMs, read: remembered }: Failing) {
             : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} isExact />
-        {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
-        <EmergencyMark row={row} />
+        {row.reason && punct(': ')}
+        <ChangeReason change={row} message={row.reason} />
         <br />
         {why()}
         {isRolledBack && (
