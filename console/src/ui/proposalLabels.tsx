@@ -22,8 +22,8 @@ export function ProposalState({ proposal }: { proposal: Proposal }) {
   const { t } = useTranslation();
   const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
   const stateOf = (): [text: string, tone: string] => {
-    if (phase === 'published') return [t('Published'), 'is-good'];
     if (isEmergencyPublished(proposal)) return [t('Published without approval'), 'is-good'];
+    if (phase === 'published') return [t('Published'), 'is-good'];
     if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
     if (phase === 'withdrawn') return [t('Withdrawn'), ''];
     if (isOutdated) return [t('Outdated'), 'is-bad'];
