@@ -5,6 +5,9 @@
 /// rejected unparsed. The heaviest valid request is an import batch with 20,000 short history entries.
 pub const WEIGHT_MAX: usize = 500_000;
 
+/// Memory that JSON needs when parsed, in bytes for each unit of its weight.
+pub const PARSED_BYTES_PER_WEIGHT: usize = 160;
+
 /// Weight of an object or an array. Any other value weighs 1.
 pub const CONTAINER_WEIGHT: usize = 4;
 

@@ -16,6 +16,7 @@ mod log_output;
 mod logins;
 mod lost_disks;
 mod mcp_atomicity;
+mod memory_limit;
 mod pauses;
 mod pipeline;
 mod proposals;

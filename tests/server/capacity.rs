@@ -4,6 +4,8 @@ use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
 /// Returns the status of the single cluster member from the console API.
 async fn single_member_status(server: &TestServer) -> Value {
@@ -122,5 +124,27 @@ async fn configs_over_memory_limit_are_rejected_but_replaceable() {
     };
     assert!(rejection.body.contains("RNACOS_MEMORY"), "{}", rejection.body);
     assert_eq!(publish(0).await.body, "true");
+    server.close().await;
+}
+
+#[tokio::test]
+async fn small_node_accepts_the_largest_config_and_limits_concurrent_bodies() {
+    let server = start_server(("RNACOS_MEMORY", "64MiB")).await;
+    let form = format!("dataId=large&group=g&content={}", "x".repeat(10 << 20));
+    assert_eq!(server.post("/nacos/v1/cs/configs", &form).await.body, "true");
+
+    let mut unfinished = TcpStream::connect(server.address()).await.expect("a connection");
+    let head = "POST /nacos/v1/cs/configs HTTP/1.1\r\nhost: localhost\r\ncontent-length: 33554432\r\n\
+                expect: 100-continue\r\n\r\n";
+    unfinished.write_all(head.as_bytes()).await.expect("it is sent");
+    unfinished.read_u8().await.expect("the server reads the body");
+
+    let large = format!("dataId=a&group=g&content={}", "x".repeat(70_000));
+    assert_eq!(server.post("/nacos/v1/cs/configs", &large).await.status, 503);
+    let small = server
+        .post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=80")
+        .await;
+    assert_eq!(small.body, "ok");
+    drop(unfinished);
     server.close().await;
 }

@@ -1,22 +1,26 @@
 //! Divides the memory of a node among connections, service instances, config listeners and cached responses.
 //!
-//! Each budget is a percentage of the memory that remains after the configs and `BASELINE_MEMORY_BYTES`, so budgets
-//! shrink as configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a
-//! minimum that is independent of the memory size.
+//! Each budget is a percentage of the memory that remains after the configs and a baseline, so budgets shrink as
+//! configs are added. The baseline and the unassigned 10% are for requests, queues, imports and the allocator.
 //!
 //! This module only computes the limits. The owner of each resource queries its limit and rejects requests that exceed
 //! it. Nothing that was already accepted is dropped when a limit decreases.
 
 mod memory_limit;
+mod requests;
 mod usage;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 pub use memory_limit::memory_bytes;
+pub use requests::{MemoryBudget, MemoryReservation, RequestBudgets};
 pub use usage::{LimitUsage, failover_capacity_notice};
 
-/// Baseline memory usage of a node without clients or configs, including its caches and queues.
+/// Baseline memory usage of a node without clients or configs, including its caches and queues. On a small node, it is
+/// half of the memory that the configs leave.
 const BASELINE_MEMORY_BYTES: usize = 256 << 20;
+/// The memory of a node whose operating system does not report it.
+const ASSUMED_MEMORY_BYTES: usize = 2 << 30;
 
 /// Memory budgets, in percent of the available memory. Listeners and subscriptions share one budget.
 const CONNECTION_MEMORY_PERCENT: usize = 40;
@@ -29,16 +33,6 @@ const MEMORY_BYTES_PER_CONNECTION: usize = 36 << 10;
 /// Memory used by an instance without metadata in a service of ten instances. Only for estimates: the registry tracks
 /// its actual size.
 pub const MEMORY_BYTES_PER_INSTANCE: usize = 600;
-
-/// Lower bound of the gRPC connection limit.
-pub const CONNECTIONS_MIN: usize = 16_384;
-/// Number of service instances that a node always accepts from its own clients, regardless of how many it replicates
-/// from other nodes.
-pub const LOCAL_RECORD_CAPACITY_MIN: usize = 1_000_000;
-/// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
-pub const WATCH_BYTES_MIN: usize = 256 << 20;
-/// Minimum memory budget for cached responses.
-const RESPONSE_CACHE_BYTES_MIN: usize = 128 << 20;
 
 /// The kind of resource that clients watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,9 +61,9 @@ pub struct Capacity {
 }
 
 impl Default for Capacity {
-    /// Creates limits with each memory budget at its minimum.
+    /// Creates the limits of a node whose memory is unknown.
     fn default() -> Capacity {
-        Capacity::new(0, CONNECTIONS_MIN, usize::MAX)
+        Capacity::new(0, connections_max_for_memory(0), usize::MAX)
     }
 }
 
@@ -100,7 +94,7 @@ impl Capacity {
 
     /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
-        let by_memory = || connections_in_budget(self.budget_bytes(CONNECTION_MEMORY_PERCENT));
+        let by_memory = || self.budget_bytes(CONNECTION_MEMORY_PERCENT) / MEMORY_BYTES_PER_CONNECTION;
         self.configured_connections_max.unwrap_or_else(by_memory)
     }
 
@@ -114,8 +108,7 @@ impl Capacity {
         self.connections_max().min(self.connections_by_files)
     }
 
-    /// Memory budget for the instances of all nodes. When it is exceeded, a node still accepts up to
-    /// [`LOCAL_RECORD_CAPACITY_MIN`] instance records from its own clients.
+    /// Memory budget for the instances of all nodes, and for the settings of services.
     pub fn registry_bytes_max(&self) -> usize {
         self.budget_bytes(REGISTRY_MEMORY_PERCENT)
     }
@@ -123,7 +116,6 @@ impl Capacity {
     /// Memory budget for cached responses.
     pub fn response_cache_bytes_max(&self) -> usize {
         self.budget_bytes(RESPONSE_CACHE_PERCENT)
-            .max(RESPONSE_CACHE_BYTES_MIN)
     }
 
     /// Memory used by config listeners or service subscriptions, depending on the kind.
@@ -131,11 +123,10 @@ impl Capacity {
         self.watch_bytes_counter(of).load(Relaxed)
     }
 
-    /// Remaining memory budget for config listeners or service subscriptions, depending on the kind.
-    pub fn watch_bytes_left(&self, of: WatchKind) -> usize {
+    /// Remaining memory budget for config listeners and service subscriptions.
+    pub fn watch_bytes_left(&self) -> usize {
         let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
-        let of_share = self.budget_bytes(WATCH_MEMORY_PERCENT).saturating_sub(all);
-        of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
+        self.budget_bytes(WATCH_MEMORY_PERCENT).saturating_sub(all)
     }
 
     /// Counts the memory of new listeners or subscriptions against their budget.
@@ -148,25 +139,14 @@ impl Capacity {
         self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
     }
 
-    /// Memory usage of the node if every budget were fully used. On small nodes this exceeds
-    /// [`Capacity::memory_bytes`].
-    pub fn total_budget_bytes(&self) -> usize {
-        let parts = [
-            BASELINE_MEMORY_BYTES,
-            self.stored_bytes.load(Relaxed),
-            self.effective_connections_max()
-                .saturating_mul(MEMORY_BYTES_PER_CONNECTION),
-            self.registry_bytes_max()
-                .max(LOCAL_RECORD_CAPACITY_MIN * MEMORY_BYTES_PER_INSTANCE),
-            self.budget_bytes(WATCH_MEMORY_PERCENT).max(2 * WATCH_BYTES_MIN),
-            self.response_cache_bytes_max(),
-        ];
-        parts.into_iter().fold(0, usize::saturating_add)
-    }
-
     fn budget_bytes(&self, percent: usize) -> usize {
-        let stored_bytes = self.stored_bytes.load(Relaxed);
-        budget_for_memory(self.memory_bytes.saturating_sub(stored_bytes), percent)
+        let memory_bytes = usable_memory_bytes(self.memory_bytes);
+        // Larger peers can store more configs than this node would accept. It must still serve clients then.
+        let stored_bytes = self
+            .stored_bytes
+            .load(Relaxed)
+            .min(config_bytes_max(memory_bytes));
+        budget_for_memory(memory_bytes - stored_bytes, percent)
     }
 
     fn watch_bytes_counter(&self, of: WatchKind) -> &AtomicUsize {
@@ -179,15 +159,26 @@ impl Capacity {
 
 /// Maximum number of gRPC connections for a node with this much memory and no configs.
 pub fn connections_max_for_memory(memory_bytes: usize) -> usize {
-    connections_in_budget(budget_for_memory(memory_bytes, CONNECTION_MEMORY_PERCENT))
+    let budget_bytes = budget_for_memory(usable_memory_bytes(memory_bytes), CONNECTION_MEMORY_PERCENT);
+    budget_bytes / MEMORY_BYTES_PER_CONNECTION
 }
 
-fn connections_in_budget(share_bytes: usize) -> usize {
-    (share_bytes / MEMORY_BYTES_PER_CONNECTION).max(CONNECTIONS_MIN)
+/// The memory that configs may use on a node with this much memory.
+pub fn config_bytes_max(memory_bytes: usize) -> usize {
+    memory_bytes / 4 * 3
+}
+
+fn usable_memory_bytes(memory_bytes: usize) -> usize {
+    if memory_bytes == 0 {
+        ASSUMED_MEMORY_BYTES
+    } else {
+        memory_bytes
+    }
 }
 
 fn budget_for_memory(memory_bytes: usize, percent: usize) -> usize {
-    memory_bytes.saturating_sub(BASELINE_MEMORY_BYTES) / 100 * percent
+    let baseline_bytes = BASELINE_MEMORY_BYTES.min(memory_bytes / 2);
+    (memory_bytes - baseline_bytes) / 100 * percent
 }
 
 #[cfg(test)]
@@ -200,27 +191,39 @@ mod tests {
         Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX)
     }
 
+    fn total_budget_bytes(capacity: &Capacity) -> usize {
+        capacity.connections_max() * MEMORY_BYTES_PER_CONNECTION
+            + capacity.registry_bytes_max()
+            + capacity.watch_bytes_left()
+            + capacity.response_cache_bytes_max()
+    }
+
     #[test]
-    fn small_node_gets_minimum_budgets() {
-        for memory_bytes in [0, 100 << 20, GIB] {
-            let capacity = capacity_with_memory(memory_bytes);
-            assert_eq!(capacity.connections_max(), 16_384);
-            assert_eq!(capacity.response_cache_bytes_max(), 128 << 20);
-            capacity.charge_watch_bytes(WatchKind::Configs, 256 << 20);
-            assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
-            assert_eq!(capacity.watch_bytes_left(WatchKind::Services), 256 << 20);
-            assert!(capacity.total_budget_bytes() > memory_bytes);
+    fn budgets_fit_beside_the_configs_on_every_node() {
+        for memory_bytes in [64 << 20, 256 << 20, 512 << 20, GIB, 24 * GIB, 1_024 * GIB] {
+            for config_bytes in [0, memory_bytes / 4, config_bytes_max(memory_bytes)] {
+                let capacity = capacity_with_memory(memory_bytes);
+                capacity.set_config_bytes(config_bytes);
+                assert!(total_budget_bytes(&capacity) < (memory_bytes - config_bytes) / 100 * 91);
+            }
         }
     }
 
     #[test]
-    fn budgets_fit_in_memory_from_4_gib() {
-        for memory_bytes in [4 * GIB, 24 * GIB, 1_024 * GIB] {
-            let capacity = capacity_with_memory(memory_bytes);
-            assert!(capacity.total_budget_bytes() < memory_bytes / 100 * 91);
-            capacity.set_config_bytes(memory_bytes / 4);
-            assert!(capacity.total_budget_bytes() < memory_bytes);
-        }
+    fn small_node_serves_clients_however_many_configs_it_has() {
+        let capacity = capacity_with_memory(256 << 20);
+        assert_eq!(capacity.connections_max(), 1_456);
+
+        capacity.set_config_bytes(GIB);
+        assert_eq!(capacity.connections_max(), 364);
+        assert!(capacity.registry_bytes_max() / MEMORY_BYTES_PER_INSTANCE > 10_000);
+        assert!(capacity.watch_bytes_left() > 6 << 20);
+    }
+
+    #[test]
+    fn node_with_unknown_memory_gets_the_budgets_of_2_gib() {
+        let assumed = total_budget_bytes(&capacity_with_memory(2 * GIB));
+        assert_eq!(total_budget_bytes(&Capacity::default()), assumed);
     }
 
     #[test]
@@ -233,14 +236,13 @@ mod tests {
     #[test]
     fn listeners_and_subscriptions_share_one_budget() {
         let capacity = capacity_with_memory(24 * GIB);
-        let all = capacity.watch_bytes_left(WatchKind::Services);
+        let all = capacity.watch_bytes_left();
         capacity.charge_watch_bytes(WatchKind::Configs, GIB);
-        assert_eq!(capacity.watch_bytes_left(WatchKind::Services), all - GIB);
+        assert_eq!(capacity.watch_bytes_left(), all - GIB);
         capacity.charge_watch_bytes(WatchKind::Configs, all - GIB);
-        assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
-        assert_eq!(capacity.watch_bytes_left(WatchKind::Services), WATCH_BYTES_MIN);
+        assert_eq!(capacity.watch_bytes_left(), 0);
         capacity.release_watch_bytes(WatchKind::Configs, all);
-        assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), all);
+        assert_eq!(capacity.watch_bytes_left(), all);
     }
 
     #[test]

@@ -3,27 +3,24 @@
 
 use std::future::poll_fn;
 use std::io::Read;
-use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine::capacity::{MemoryBudget, MemoryReservation};
 use engine::listener::GrpcStatus;
 use flate2::read::GzDecoder;
 use h2::RecvStream;
 use http::{HeaderMap, header::HeaderName};
 use proto::grpc::{Frame, FrameDecoder, FrameError, MESSAGE_BYTES_MAX};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use engine::clock;
 
 /// Timeout from the headers of a request to the end of its message. When it expires, the stream is reset.
 pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum total size of the requests that this process is reading or handling. Additional requests are rejected.
-pub(super) const TOTAL_BODY_BYTES_MAX: usize = 256 << 20;
 /// Maximum total size of one connection's requests: three of the largest messages, so that no connection can use the
-/// whole budget.
+/// whole budget of the node.
 pub(super) const CONNECTION_BODY_BYTES_MAX: usize = 32 << 20;
 /// A message up to this size is not charged to the memory budget if it arrives in one piece. Incomplete
 /// messages are always charged, even small ones: otherwise a thousand unfinished streams of 64 KiB would use
@@ -32,30 +29,12 @@ pub(super) const CONNECTION_BODY_BYTES_MAX: usize = 32 << 20;
 const BUDGET_EXEMPT_MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Minimum number of bytes reserved from the memory budget at a time.
 pub(super) const RESERVATION_STEP_BYTES: usize = 4 << 10;
-/// Granularity of the memory budget, in bytes.
-const BUDGET_UNIT_BYTES: usize = 1 << 10;
-
-/// Memory budget for the messages being read in this process.
-#[derive(Clone, Debug)]
-pub(super) struct MemoryBudget(Arc<Semaphore>);
-
-impl MemoryBudget {
-    pub(super) fn new(bytes: usize) -> MemoryBudget {
-        MemoryBudget(Arc::new(Semaphore::new(bytes / BUDGET_UNIT_BYTES)))
-    }
-
-    /// Reserves this number of bytes if they are available.
-    pub(super) fn try_reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let units = u32::try_from(bytes.div_ceil(BUDGET_UNIT_BYTES)).ok()?;
-        Arc::clone(&self.0).try_acquire_many_owned(units).ok()
-    }
-}
 
 /// The memory reserved for a message, in the budgets of its connection and of the process.
 #[derive(Debug)]
 pub(super) struct BodyReservation {
     budgets: [MemoryBudget; 2],
-    permits: [Option<OwnedSemaphorePermit>; 2],
+    permits: [Option<MemoryReservation>; 2],
     bytes: usize,
 }
 
@@ -294,14 +273,5 @@ mod tests {
         BodyReservation::new(&other, &process).grow_to(60 << 10).unwrap();
         drop(room);
         assert!(connection.try_reserve(64 << 10).is_some() && process.try_reserve(1 << 20).is_some());
-    }
-
-    #[test]
-    fn dropped_reservation_returns_to_budget() {
-        let budget = MemoryBudget::new(10 << 10);
-        let taken = budget.try_reserve(9 << 10).unwrap();
-        assert!(budget.try_reserve(2 << 10).is_none());
-        drop(taken);
-        assert!(budget.try_reserve(10 << 10).is_some());
     }
 }

@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use proto::json_weight;
 use proto::nacos::remote::ErrorResponse;
 use proto::nacos::{self, Message, Payload, Response, Text, code};
 use storage::RandomSeedHashBuilder;
@@ -22,6 +23,7 @@ use super::gateway::Gateway;
 use super::push_permissions::ClientPermissions;
 use domain::access::{Kind, VisibilityFilter};
 use domain::model::NamespaceId;
+use engine::capacity::MemoryReservation;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
@@ -403,6 +405,10 @@ pub(super) async fn dispatch_request(
 
 /// Runs a handler. If it panics, the client receives an error response.
 pub(super) async fn run_handler_catching_panic(row: &'static HandlerEntry, call: Call) -> EncodedResponse {
+    let _parsed = match reserve_parsed_values(&call) {
+        Ok(reservation) => reservation,
+        Err(rejection) => return rejection,
+    };
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
         Ok(work) => CatchPanic(work).await,
@@ -416,6 +422,26 @@ pub(super) async fn run_handler_catching_panic(row: &'static HandlerEntry, call:
             "internal server error; the outcome of the request is unknown",
         )
     })
+}
+
+/// Reserves the memory that a large request needs when it is parsed. The limits of each list and map do not bound it,
+/// because these can be nested.
+fn reserve_parsed_values(call: &Call) -> Result<Option<MemoryReservation>, EncodedResponse> {
+    let json = call.payload.json();
+    if json.len() <= json_weight::LIGHT_BYTES_MAX {
+        return Ok(None);
+    }
+    let weight = json_weight::weigh(json);
+    json_weight::check(weight).map_err(|error| malformed_body_response(call, &error))?;
+
+    let budget = &call.gateway.budgets.parsed_values;
+    match budget.try_reserve_or_all(weight * json_weight::PARSED_BYTES_PER_WEIGHT) {
+        Some(reservation) => Ok(Some(reservation)),
+        None => Err(EncodedResponse {
+            is_temporary: true,
+            ..EncodedResponse::error(code::OVER_THRESHOLD, admission::TOO_MANY_REQUESTS_MESSAGE)
+        }),
+    }
 }
 
 /// Converts panics of a future into errors.
@@ -462,7 +488,7 @@ macro_rules! handler_table {
 pub(super) use handler_table;
 
 /// The error response for a body that cannot be parsed as the declared request type.
-pub(super) fn malformed_body_response(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
+pub(super) fn malformed_body_response(call: &Call, error: &impl std::fmt::Display) -> EncodedResponse {
     let kind = call.payload.type_name();
     call.gateway
         .record_malformed_request(call.client.remote, &format_args!("{kind}: {error}"));

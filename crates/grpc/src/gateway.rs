@@ -8,11 +8,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use http::{HeaderMap, HeaderName};
 use tracing::warn;
 
-use super::body::{MemoryBudget, TOTAL_BODY_BYTES_MAX};
 use super::connection::{Client, Connections};
 use super::dispatch::HandlerTable;
 use super::handlers;
 use super::session::GrpcSession;
+use engine::capacity::RequestBudgets;
 use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::listener::ConnectionHandle;
@@ -34,8 +34,8 @@ pub struct Gateway {
     /// Whether this node serves only its own machine.
     pub(super) is_local: bool,
     pub(super) metrics: Arc<GrpcMetrics>,
-    /// Memory budget for request bodies that are being read.
-    pub(super) body_budget: MemoryBudget,
+    /// Memory budgets of the node for requests in progress.
+    pub(super) budgets: RequestBudgets,
     /// Triggered when clients are to be disconnected.
     pub(super) stopping: Shutdown,
     /// Whether large messages are compressed for clients that accept compression.
@@ -82,7 +82,10 @@ impl Gateway {
                 .unwrap_or_default(),
             is_local: services.as_ref().is_some_and(|services| services.node.is_local),
             metrics,
-            body_budget: MemoryBudget::new(TOTAL_BODY_BYTES_MAX),
+            budgets: services.as_ref().map_or_else(
+                || RequestBudgets::new(0),
+                |services| services.node.request_budgets.clone(),
+            ),
             stopping,
             compresses,
             error_log_limiter: FailureLogLimiter::new(),

@@ -17,12 +17,13 @@ use proto::nacos::naming::{BatchInstanceRequest, InstanceRequest, SubscribeServi
 use proto::nacos::{Message as _, Payload, Text};
 use rand::seq::SliceRandom as _;
 use serde::Deserialize;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::connection::Client;
 use super::dispatch::{EncodedResponse, HandlerEntry};
 use super::handlers;
 use domain::model::ServiceKey;
+use engine::capacity::{MemoryBudget, MemoryReservation};
 
 /// SDK versions that were tested to retry rejected requests themselves.
 const RETRYING_SDKS: [&str; 3] = [
@@ -35,9 +36,8 @@ const RETRYING_SDKS: [&str; 3] = [
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
-/// Maximum size of the rejected requests stored for retry, per connection and per process.
+/// Maximum size of the rejected requests stored for retry for one connection.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
-static PROCESS_MEMORY_BUDGET: Semaphore = Semaphore::const_new(64 << 20);
 /// Memory overhead of a request stored for retry, in addition to its message.
 const OVERHEAD_BYTES: usize = 512;
 
@@ -74,7 +74,7 @@ struct RedoState {
 struct RejectedRequest {
     handler: &'static HandlerEntry,
     payload: Payload,
-    _permits: (OwnedSemaphorePermit, SemaphorePermit<'static>),
+    _permits: (OwnedSemaphorePermit, MemoryReservation),
 }
 
 /// A tracked request in progress. Dropping it stops the tracking, unless the request was stored for a retry.
@@ -157,23 +157,22 @@ impl TrackedRequest {
         self.key.clone().or_else(|| parse_key(self.kind, &self.payload))
     }
 
-    /// Stores the rejected request. Returns the retry task, unless one is already running.
-    pub(super) fn store_for_retry(self) -> Option<RetryTask> {
+    /// Stores the rejected request in the budget of the node. Returns the retry task, unless one is already running.
+    pub(super) fn store_for_retry(self, budget: &MemoryBudget) -> Option<RetryTask> {
         let mut state = self.redo.state.lock();
         state.insert_unparsed();
         let (_, slot) = state
             .requests
             .get_mut(&self.key()?)
             .filter(|(id, _)| *id == self.id)?;
-        let bytes = u32::try_from(self.payload.size_bytes() + OVERHEAD_BYTES).unwrap_or(u32::MAX);
-        let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
-        *slot = own
-            .zip(PROCESS_MEMORY_BUDGET.try_acquire_many(bytes).ok())
-            .map(|charges| RejectedRequest {
-                handler: self.handler,
-                payload: self.payload.clone_without_buffer(),
-                _permits: charges,
-            });
+        let bytes = self.payload.size_bytes() + OVERHEAD_BYTES;
+        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
+        let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(permits).ok();
+        *slot = own.zip(budget.try_reserve(bytes)).map(|charges| RejectedRequest {
+            handler: self.handler,
+            payload: self.payload.clone_without_buffer(),
+            _permits: charges,
+        });
         state.has_overflowed |= slot.is_none();
         let is_running = std::mem::replace(&mut state.is_retrying, true);
         (!is_running).then(|| RetryTask(Arc::clone(&self.redo)))

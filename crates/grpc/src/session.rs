@@ -16,7 +16,7 @@ use proto::nacos::{self, Message as _, Payload, Response as _, code};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::body::{self, BodyReservation, CONNECTION_BODY_BYTES_MAX, Encoding, MemoryBudget};
+use super::body::{self, BodyReservation, CONNECTION_BODY_BYTES_MAX, Encoding};
 use super::connection::Client;
 use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_node_request};
 use super::frame::Frame;
@@ -24,6 +24,7 @@ use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
 use super::write_call::WriteCall;
 use super::{admission, redo, stream, unsupported_ai_requests};
+use engine::capacity::MemoryBudget;
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
@@ -163,7 +164,7 @@ impl GrpcSession {
             accepts_gzip: self.gateway.may_compress(request.headers()),
         };
         let mut body = request.into_body();
-        let room = BodyReservation::new(&self.body_budget, &self.gateway.body_budget);
+        let room = BodyReservation::new(&self.body_budget, &self.gateway.budgets.grpc_messages);
         let read = body::read_unary_message(&mut body, encoding, room).await;
         let message = match read {
             Ok(message) => message,
@@ -292,7 +293,7 @@ impl GrpcSession {
             .await;
         if let Some(retries) = tracked
             .filter(|_| response.is_temporary)
-            .and_then(redo::TrackedRequest::store_for_retry)
+            .and_then(|tracked| tracked.store_for_retry(&self.gateway.budgets.grpc_retries))
         {
             let session = Arc::clone(self);
             self.gateway.stopping.spawn_until_shutdown(async move {

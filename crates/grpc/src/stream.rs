@@ -198,7 +198,10 @@ impl ClientStream {
         let unfinished = self.unfinished.get_or_insert_with(|| {
             let session = &self.session;
             Box::new(PartialMessage {
-                reservation: BodyReservation::new(&session.body_budget, &session.gateway.body_budget),
+                reservation: BodyReservation::new(
+                    &session.body_budget,
+                    &session.gateway.budgets.grpc_messages,
+                ),
                 deadline: Box::pin(sleep(BODY_TIMEOUT)),
             })
         });

@@ -4,21 +4,49 @@
 use proto::json_weight::{self, LIGHT_BYTES_MAX, weigh};
 
 use super::form::Params;
+use engine::capacity::{MemoryBudget, MemoryReservation};
 use engine::error::{Error, Result};
+
+/// Error message for a request that exceeds a memory budget of the node.
+pub(crate) const BUDGET_EXHAUSTED_MESSAGE: &str =
+    "too many concurrent large requests: the request was not processed, try again";
 
 /// Checks the total [weight](json_weight) of a body and the parameters.
 ///
 /// # Errors
 /// The request has too many values.
 pub(super) fn check(body: &[u8], params: &Params<'_>) -> Result<()> {
+    json_weight::check(total_weight(body, params)).map_err(|error| Error::TooLarge(error.to_string()))
+}
+
+/// Reserves the memory that the values of a large request need when they are parsed.
+///
+/// # Errors
+/// Other requests are using the budget.
+pub(super) fn reserve(
+    budget: &MemoryBudget,
+    body: &[u8],
+    params: &Params<'_>,
+) -> Result<Option<MemoryReservation>> {
+    let bytes = total_weight(body, params) * json_weight::PARSED_BYTES_PER_WEIGHT;
+    if bytes == 0 {
+        return Ok(None);
+    }
+    match budget.try_reserve_or_all(bytes) {
+        Some(reservation) => Ok(Some(reservation)),
+        None => Err(Error::Overloaded(BUDGET_EXHAUSTED_MESSAGE.to_owned())),
+    }
+}
+
+/// The weight of a request; 0 if it is too short to matter.
+fn total_weight(body: &[u8], params: &Params<'_>) -> usize {
     let parameter_bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     if body.len() + parameter_bytes <= LIGHT_BYTES_MAX {
-        return Ok(());
+        return 0;
     }
 
     let parameters = params.iter().map(|(name, value)| parameter_weight(name, value));
-    let weight = weigh(body) + parameters.sum::<usize>();
-    json_weight::check(weight).map_err(|error| Error::TooLarge(error.to_string()))
+    weigh(body) + parameters.sum::<usize>()
 }
 
 /// Any parameter may be JSON or a comma-separated list, except those that contain files of users.

@@ -10,6 +10,7 @@ mod inheritance;
 pub mod lists;
 pub mod lost_services;
 pub mod maintenance;
+mod memory;
 mod metrics;
 pub mod proxied_clients;
 pub mod service_stats;
@@ -33,6 +34,7 @@ use domain::injected_bugs::{ServerBug, is_enabled};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
 use domain::state::Reader;
+use engine::capacity::MemoryBudget;
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
 pub use engine::discovery::{ResponseFormat, ResponseLookup, instance_id};
 use engine::error::{Error, NamingRejection, Result};
@@ -247,6 +249,8 @@ pub struct ServiceRegistry {
     switch_store: Arc<SwitchStore>,
     /// Reports whether this node has caught up enough to serve replicated data.
     readiness: Arc<LogReadiness>,
+    /// Limits the memory of the writes that wait for their commit.
+    pending_writes: MemoryBudget,
     settings: settings::Naming,
 }
 
@@ -265,6 +269,7 @@ impl ServiceRegistry {
             discovery,
             switch_store,
             readiness: Arc::clone(&shared.readiness),
+            pending_writes: shared.node.request_budgets.naming_writes.clone(),
             settings,
         }
     }
@@ -446,9 +451,7 @@ impl ServiceRegistry {
             OperationResult::WrongKind(holds) => {
                 Err(instance_kind_mismatch_error(service.grouped_name(), holds))
             }
-            OperationResult::Full => Err(Error::Overloaded(
-                "this node has reached its instance limit".to_owned(),
-            )),
+            OperationResult::Full => Err(memory::registry_full_error()),
             OperationResult::NotExecuted => Err(Error::Unavailable(
                 "the service registry on this node is starting".to_owned(),
             )),

@@ -208,7 +208,7 @@ impl Releases {
                 .map(|publish| publish.content.len())
                 .sum::<usize>();
         let stored_bytes = self.state.config_bytes();
-        let limit_bytes = self.memory_bytes / 4 * 3;
+        let limit_bytes = engine::capacity::config_bytes_max(self.memory_bytes);
         if limit_bytes == 0 || stored_bytes + added_bytes <= limit_bytes {
             return Ok(());
         }

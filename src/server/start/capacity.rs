@@ -1,21 +1,19 @@
 //! Logs the limits derived from memory at startup, and warns about limits that exceed the available
 //! resources.
 
-use engine::capacity::{
-    self, CONNECTIONS_MIN, Capacity, LOCAL_RECORD_CAPACITY_MIN, MEMORY_BYTES_PER_INSTANCE, WatchKind,
-};
+use engine::capacity::{self, Capacity, MEMORY_BYTES_PER_INSTANCE};
 use engine::push::MEMORY_BYTES_PER_WATCH;
+
+/// An open file limit that allows fewer gRPC connections than this, and than the memory does, is always reported.
+const FEW_CONNECTIONS: usize = 16_384;
 
 /// Logs the capacity limits and any warnings about them.
 pub(crate) fn log_limits(capacity: &Capacity) {
-    let watch_bytes =
-        capacity.watch_bytes(WatchKind::Configs) + capacity.watch_bytes_left(WatchKind::Configs);
     tracing::info!(
         memory_mib = capacity.memory_bytes() >> 20,
         connections = capacity.effective_connections_max(),
-        instances =
-            (capacity.registry_bytes_max() / MEMORY_BYTES_PER_INSTANCE).max(LOCAL_RECORD_CAPACITY_MIN),
-        listeners = watch_bytes / MEMORY_BYTES_PER_WATCH,
+        instances = capacity.registry_bytes_max() / MEMORY_BYTES_PER_INSTANCE,
+        listeners = capacity.watch_bytes_left() / MEMORY_BYTES_PER_WATCH,
         answers_mib = capacity.response_cache_bytes_max() >> 20,
         "capacity"
     );
@@ -37,20 +35,12 @@ fn capacity_warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
             machine_bytes >> 20
         ));
     }
-    if (1..capacity.total_budget_bytes()).contains(&memory_bytes) {
-        warnings.push(format!(
-            "this node needs {} MiB of memory at its capacity limits, but has only {} MiB: with very many clients or \
-             instances, it may run out of memory before the limits take effect (docs/operations/capacity.md)",
-            capacity.total_budget_bytes() >> 20,
-            memory_bytes >> 20
-        ));
-    }
     let wanted = capacity.connections_max();
     let possible = capacity.effective_connections_max();
     // With the default connection limit, warn only if the open file limit allows very few connections: a large machine
     // has memory for more connections than its operator may ever need.
     let is_chosen = memory_bytes != machine_bytes || capacity.has_configured_connection_limit();
-    if possible < wanted && (is_chosen || possible < CONNECTIONS_MIN) {
+    if possible < wanted && (is_chosen || possible < FEW_CONNECTIONS) {
         warnings.push(format!(
             "the open file limit allows only {possible} of {wanted} gRPC connections: raise it with LimitNOFILE= in \
              systemd, or `ulimit -n` in a shell"
@@ -76,17 +66,13 @@ mod tests {
 
     #[test]
     fn typical_nodes_get_no_warning() {
-        for memory_bytes in [0, 4 * GIB, 64 * GIB] {
+        for memory_bytes in [0, GIB / 4, GIB, 4 * GIB, 64 * GIB] {
             assert_eq!(warnings_text(memory_bytes, memory_bytes, 20_000), "");
         }
     }
 
     #[test]
     fn insufficient_resources_are_reported() {
-        assert!(
-            warnings_text(GIB, GIB, usize::MAX)
-                .contains("2044 MiB of memory at its capacity limits, but has only 1024 MiB")
-        );
         assert!(warnings_text(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
         assert!(
             warnings_text(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections")

@@ -24,7 +24,7 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | request body; import file | {crates/http/src/server/limits BODY_BYTES_MAX}; {crates/http/src/server/limits UPLOAD_BYTES_MAX} | 413 |
 | concurrent imports over {crates/http/src/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {crates/http/src/server/limits UPLOADS_MAX} | 503 |
 | free space for such an import | twice the file, and {crates/service/src/base/node FREE_BYTES_MIN} | 507 |
-| all bodies over {crates/http/src/server/limits BUDGET_EXEMPT_BODY_BYTES_MAX}, in total | {crates/http/src/server/limits TOTAL_BODY_BYTES_MAX} | 503 |
+| all bodies over {crates/http/src/server/limits BUDGET_EXEMPT_BODY_BYTES_MAX}, in total | [request budget](../operations/capacity.md#memory-for-requests) | 503 |
 | request line | {crates/http/src/server/limits LONG_LINE_BYTES_MAX} for POST and PUT, otherwise 64 KiB | 414 |
 | headers | {crates/http/src/server/limits HEADERS_MAX}, together {crates/http/src/server/limits HEADER_BYTES_MAX} | 431 |
 | request header timeout | {crates/http/src/server/limits HEAD_TIMEOUT} | closed |
@@ -38,7 +38,7 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | subscribers of a service in a list | {crates/service/src/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
 | instances found by a partial address | {crates/service/src/naming/find INSTANCES_MAX} | 400 |
 | configs of a long poll | {crates/service/src/config/listen LISTENED_CONFIGS_MAX} | 400 |
-| memory for listeners | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; for one client 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | 503 after 1 to 3 s |
+| memory for listeners | [memory budget](../operations/capacity.md#memory-budgets); for one client 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | 503 after 1 to 3 s |
 ";
 
 const GRPC_LIMITS_TEMPLATE: &str = "\
@@ -49,10 +49,10 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 | concurrent requests of all connections | {crates/service/src/clients/load_monitor CONCURRENT_GRPC_REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
 | [throttled](../operations/overload.md#throttling) requests of a connection | {crates/service/src/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | elements of a list; entries of a map | {proto/src/nacos/value LIST_ITEMS_MAX}; {proto/src/nacos/value MAP_ENTRIES_MAX} | error 502 |
-| [values](#values-in-a-request) in a field with free-form JSON | {proto/src/json_weight WEIGHT_MAX} | error 502 |
+| [values](#values-in-a-request) in a request | {proto/src/json_weight WEIGHT_MAX} | error 502 |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {crates/grpc/src/body BODY_TIMEOUT} | closed |
-| large or incomplete requests; incomplete stream messages from {crates/grpc/src/body RESERVATION_STEP_BYTES} | {crates/grpc/src/body CONNECTION_BODY_BYTES_MAX} for each connection, {crates/grpc/src/body TOTAL_BODY_BYTES_MAX} in total | gRPC status 8; for streams, closed |
+| large or incomplete requests; incomplete stream messages from {crates/grpc/src/body RESERVATION_STEP_BYTES} | {crates/grpc/src/body CONNECTION_BODY_BYTES_MAX} for each connection, and the [request budget](../operations/capacity.md#memory-for-requests) | gRPC status 8; for streams, closed |
 | request body timeout | {crates/grpc/src/body BODY_TIMEOUT} | gRPC status 4 |
 | unread responses | {crates/grpc/src/session RESPONSES_BYTES_MAX}, {crates/grpc/src/session RESPONSE_TIMEOUT} | stream reset |
 | unread pushes | {crates/grpc/src/message_queue QUEUED_BYTES_MAX} | pushed again later |
@@ -101,13 +101,13 @@ const INTERNAL_LIMITS_TEMPLATE: &str = "\
 | configs watched by one connection | {crates/service/src/config/watch WATCHED_CONFIGS_MAX}, and the [memory for listeners](#http) | rejected (503) |
 | unacknowledged config notifications | {crates/engine/src/push/outbox UNACKED_PUSHES_MAX} per connection | the rest waits for an acknowledgement or its timeout ({crates/grpc/src/handlers/config/listen ACK_TIMEOUT}) |
 | watched patterns | {crates/service/src/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} matches each | error 50310; additional matches omitted, 50311 |
-| memory for service subscriptions | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; a client gets 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | rejected (503) |
+| memory for service subscriptions | [memory budget](../operations/capacity.md#memory-budgets); a client gets 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | rejected (503) |
 | subscriptions; instances of one connection | {crates/service/src/naming/client SUBSCRIPTIONS_PER_CONNECTION_MAX}; {crates/service/src/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
 | instances of one batch | {crates/service/src/naming/client BATCH_INSTANCES_MAX} | rejected (400), nothing changed |
-| records of all nodes | [memory budget](../operations/capacity.md#memory-budgets); a node always writes {crates/engine/src/capacity LOCAL_RECORD_CAPACITY_MIN} of its own | new instances are rejected (503), nothing changed |
-| forwarded requests without a response | {crates/engine/src/discovery/network PENDING_FORWARDS_MAX} per node, {crates/engine/src/discovery/network FORWARD_TIMEOUT} each | handled on this node |
+| instances of all nodes, with metadata and operator settings | [memory budget](../operations/capacity.md#memory-budgets) | writes that need more memory are rejected (503), nothing changed |
+| forwarded requests without a response | {crates/engine/src/discovery/network PENDING_FORWARDS_MAX} and {crates/engine/src/discovery/network PENDING_METADATA_BYTES_MAX} of metadata per node, {crates/engine/src/discovery/network FORWARD_TIMEOUT} each | handled on this node |
 | unacknowledged service lists | {crates/service/src/naming/watch UNACKNOWLEDGED_BYTES_MAX} per client, or one list | the rest waits and is sent in its newest state |
-| UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} per node, {crates/engine/src/push/udp SUBSCRIPTIONS_PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
+| UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} and {crates/engine/src/push/udp NAME_BYTES_MAX} of names per node, {crates/engine/src/push/udp SUBSCRIPTIONS_PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
 | health checks in flight | {crates/engine/src/probe/runner CONCURRENT_CHECKS_MAX} per node, {crates/engine/src/probe/prober LOOKUPS_MAX} of them resolving a name; {crates/engine/src/probe/prober CONNECT_TIMEOUT} to connect, {crates/engine/src/probe/prober RESPONSE_TIMEOUT} and {crates/engine/src/probe/prober RESPONSE_BYTES_MAX} for a response | the others wait |
 | metadata that operators set for an instance | {crates/domain/src/state OVERRIDE_METADATA_BYTES_MAX} | rejected (21004) |
 | a member's response to an operator's query | {crates/service/src/peer_queries PEER_QUERY_TIMEOUT} and {crates/engine/src/cluster/limits CALL_REPLY_BYTES_MAX}; of these {crates/service/src/naming/subscribers RESPONSE_BYTES_MAX} for subscribers, {crates/service/src/config/listeners RESPONSE_BYTES_MAX} for an address's configs | the member counts as unresponsive; additional subscribers are only counted, additional configs omitted |

@@ -275,6 +275,12 @@ impl Node {
         process.ensure_running().is_err().then(|| process.output())
     }
 
+    /// The highest resident memory of the process so far.
+    pub fn peak_memory_bytes(&self) -> u64 {
+        let usage = harness::procfs::usage(&[self.process().pid()]);
+        usage.expect("it runs").rss_peak_bytes
+    }
+
     /// Sends SIGKILL.
     pub fn kill(&self) {
         self.process().signal(Signal::KILL).expect("it runs");

@@ -108,7 +108,9 @@ export const server: Record<string, string> = {
   '{}: the history entry {} is not an earlier gray version': '{1}：历史记录 {2} 不是之前的灰度版本',
   '{}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead':
     '{1}：该灰度版本之后正式版本已被修改，恢复它会撤销这项修改，请改为编辑当前版本',
-  'this node or this connection has reached its instance limit': '此节点或此连接的实例数已达上限',
+  'this connection has reached its instance limit': '此连接的实例数已达上限',
+  'this node has reached its instance limit: remove instances or metadata, or add memory (RNACOS_MEMORY)':
+    '此节点的实例已达上限：请删除实例或元数据，或增加内存（RNACOS_MEMORY）',
   'a batch can contain at most {} instances, got {}': '一个批次最多包含 {1} 个实例，实际为 {2} 个',
   'proposal {} is scheduled to change the same config first, so this gray step will be outdated and fail':
     '变更申请 {1} 会在更早的时间修改同一配置，因此本灰度操作将会过期并失败',

@@ -44,9 +44,6 @@ const NEW_CONNECTIONS_MAX: usize = 200_000;
 const SCAN_BATCH_SIZE: usize = 20_000;
 /// Maximum number of instance records that are adopted or dropped in one call. Each takes about 3 µs.
 pub(super) const ADOPTION_BATCH_SIZE: usize = 1_000;
-/// When the registry is at its memory limit, a node that owns this many instance records adopts no more, to
-/// leave space for its own clients.
-const ADOPTION_LOCAL_RECORDS_MAX: usize = 500_000;
 
 /// A run of a node that no member can reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -233,7 +230,7 @@ impl Registry {
             }
             bucket += 1;
         }
-        records.truncate(self.remaining_capacity(ADOPTION_LOCAL_RECORDS_MAX));
+        records.truncate(self.remaining_repeats());
         ScanStep {
             records,
             next_bucket: bucket,

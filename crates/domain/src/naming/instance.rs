@@ -61,6 +61,11 @@ impl Metadata {
         self.0.is_none()
     }
 
+    /// Identifies the allocation, which clones share; 0 for empty metadata.
+    pub(super) fn address(&self) -> usize {
+        self.0.as_ref().map_or(0, |pairs| pairs.as_ptr().addr())
+    }
+
     /// Parses the value for a key as a duration in milliseconds. Anything other than a positive number is treated as
     /// absent.
     fn get_duration_ms(&self, name: &str) -> Option<u64> {

@@ -146,6 +146,19 @@ impl Record {
         }
     }
 
+    /// Stores the metadata once if one of these records has the same. The memory limit relies on this.
+    pub(super) fn share_metadata_with(&mut self, others: &[Record]) {
+        let RecordBody::Live { instance: own, .. } = &mut self.body else {
+            return;
+        };
+        let mut settings = others.iter().filter_map(Record::settings);
+        if let Some((other, _)) = settings.find(|(other, _)| other.metadata == own.metadata)
+            && other.metadata.address() != own.metadata.address()
+        {
+            Arc::make_mut(own).metadata = other.metadata.clone();
+        }
+    }
+
     /// Hashes the replicated fields of the instance record, except those that 0.6 does not know.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.

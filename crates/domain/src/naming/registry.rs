@@ -240,7 +240,7 @@ impl Registry {
             isolated_timeouts: BTreeSet::new(),
             adoptions: Adoptions::default(),
             reconnecting: ReconnectTracker::default(),
-            bytes_max: 0,
+            bytes_max: usize::MAX,
         }
     }
 

@@ -109,9 +109,11 @@ impl Registry {
         } else if known.overlay.service.is_none() {
             known.is_kind_reserved = true;
         }
-        self.update_operator_settings(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay, all_bytes| {
             let differs = overlay.service != set;
-            overlay.service = set;
+            *all_bytes += set.as_ref().map_or(0, ServiceMetadata::memory_bytes);
+            let before = std::mem::replace(&mut overlay.service, set);
+            *all_bytes -= before.as_ref().map_or(0, ServiceMetadata::memory_bytes);
             differs
         });
     }
@@ -124,12 +126,14 @@ impl Registry {
         cluster: &Arc<str>,
         set: Option<ClusterMetadata>,
     ) {
-        self.update_operator_settings(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay, all_bytes| {
             let differs = overlay.clusters.get(cluster) != set.as_ref();
-            match set {
+            *all_bytes += set.as_ref().map_or(0, ClusterMetadata::memory_bytes);
+            let before = match set {
                 Some(set) => overlay.clusters.insert(Arc::clone(cluster), set),
                 None => overlay.clusters.remove(cluster),
             };
+            *all_bytes -= before.as_ref().map_or(0, ClusterMetadata::memory_bytes);
             differs
         });
     }
@@ -143,12 +147,14 @@ impl Registry {
         set: Option<InstanceOverride>,
     ) {
         let before = self.instance(service, endpoint);
-        self.update_operator_settings(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay, all_bytes| {
             let differs = overlay.instances.get(endpoint) != set.as_ref();
-            match set {
+            *all_bytes += set.as_ref().map_or(0, InstanceOverride::memory_bytes);
+            let replaced = match set {
                 Some(set) => overlay.instances.insert(endpoint.clone(), set),
                 None => overlay.instances.remove(endpoint),
             };
+            *all_bytes -= replaced.as_ref().map_or(0, InstanceOverride::memory_bytes);
             differs
         });
         self.recheck_deadlines(now_ms, service, endpoint);
@@ -165,14 +171,19 @@ impl Registry {
         }
     }
 
-    /// Applies a change to the operator settings of a service. `change` returns whether it modified anything.
+    /// Applies a change to the operator settings of a service. `change` also updates the memory usage of all
+    /// settings, and returns whether it modified anything.
     fn update_operator_settings(
         &mut self,
         now_ms: u64,
         key: &ServiceKey,
-        change: impl FnOnce(&mut OperatorSettings) -> bool,
+        change: impl FnOnce(&mut OperatorSettings, &mut usize) -> bool,
     ) {
-        if change(&mut self.service_mut(now_ms, key).overlay) {
+        let mut all_bytes = self.index.settings_bytes;
+        let is_changed = change(&mut self.service_mut(now_ms, key).overlay, &mut all_bytes);
+        self.index.settings_bytes = all_bytes;
+
+        if is_changed {
             self.update_index(key);
             self.notify_changed(now_ms, key, Timestamp::default());
         }

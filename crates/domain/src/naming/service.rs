@@ -131,6 +131,7 @@ impl InstanceEntry {
                 .filter(|other| other.stamp < record.stamp)
                 .for_each(|other| other.is_exempt = false);
         }
+        record.share_metadata_with(&self.records);
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => {
                 record.share_settings_with(old);

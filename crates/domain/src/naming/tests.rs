@@ -8,6 +8,7 @@ use super::*;
 
 mod bulk;
 mod latest_registration;
+mod memory;
 mod moved_clients;
 mod placeholders;
 

@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 use raft::NodeId;
 use tokio::sync::oneshot;
 
-use super::forward::{Frame, InstanceOperation, OperationResult, Reply, Request};
+use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, Reply, Request};
 use super::node::{Discovery, DiscoveryState};
 use super::wire;
 use crate::cluster::{Link, LinkId, LinkKind, LinkService, MalformedFrame};
@@ -25,6 +25,8 @@ use domain::naming::{Batch, Timestamp};
 pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of forwarded operations awaiting a response. Above it, operations are executed locally.
 const PENDING_FORWARDS_MAX: usize = 65_536;
+/// Maximum memory of the metadata in these operations, in bytes. Above it, operations are executed locally.
+const PENDING_METADATA_BYTES_MAX: usize = 16 << 20;
 
 /// Operations that were forwarded to other nodes.
 #[derive(Debug, Default)]
@@ -35,6 +37,8 @@ struct PendingForwardsState {
     /// Open request forwarding streams, by node ID.
     links: BTreeMap<u64, Link>,
     newest: u64,
+    /// Memory of the metadata in the operations that await a response, in bytes.
+    metadata_bytes: usize,
     requests: HashMap<u64, (LinkId, oneshot::Sender<OperationResult>)>,
 }
 
@@ -71,8 +75,18 @@ impl PendingForwards {
         highest_known_timestamp: Timestamp,
         operation: &InstanceOperation,
     ) -> Option<PendingForward<'_>> {
+        let metadata_bytes = match &operation.kind {
+            OperationKind::Register { instance, .. } | OperationKind::Beat { full: Some(instance) } => {
+                instance.metadata.memory_bytes()
+            }
+            OperationKind::Beat { full: None }
+            | OperationKind::Deregister
+            | OperationKind::DeregisterAnywhere => 0,
+        };
         let mut waiting = self.lock();
-        if waiting.requests.len() >= PENDING_FORWARDS_MAX {
+        if waiting.requests.len() >= PENDING_FORWARDS_MAX
+            || waiting.metadata_bytes + metadata_bytes > PENDING_METADATA_BYTES_MAX
+        {
             return None;
         }
         let link = waiting.links.get(&to)?.clone();
@@ -88,9 +102,11 @@ impl PendingForwards {
             .ok()?;
         let (response, reply) = oneshot::channel();
         waiting.requests.insert(id, (link.id(), response));
+        waiting.metadata_bytes += metadata_bytes;
         Some(PendingForward {
             forwards: self,
             id,
+            metadata_bytes,
             reply,
         })
     }
@@ -120,12 +136,15 @@ impl PendingForwards {
 struct PendingForward<'a> {
     forwards: &'a PendingForwards,
     id: u64,
+    metadata_bytes: usize,
     reply: oneshot::Receiver<OperationResult>,
 }
 
 impl Drop for PendingForward<'_> {
     fn drop(&mut self) {
-        self.forwards.lock().requests.remove(&self.id);
+        let mut waiting = self.forwards.lock();
+        waiting.requests.remove(&self.id);
+        waiting.metadata_bytes -= self.metadata_bytes;
     }
 }
 
@@ -329,6 +348,7 @@ mod tests {
         let in_flight = PendingForward {
             forwards: &forwards,
             id: 7,
+            metadata_bytes: 0,
             reply: answered,
         };
         assert_eq!(forwards.in_flight_count(), 1);

@@ -26,7 +26,7 @@ use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp
 use super::replicated_state_loader::NamingLoadState;
 use super::response_cache::{CacheBuckets, ResponseCache};
 use super::watermark::{PreviousRun, TimestampWatermark};
-use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};
+use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{Link, Links};
 use crate::counted_mutex::CountedMutex;
@@ -280,7 +280,7 @@ impl Discovery {
             own_records: registry.local_record_count(),
             replicated_records: registry.replicated_origins().map(|(_, _, records)| records).sum(),
             registry_bytes: registry.memory_bytes(),
-            remaining_bytes: registry.remaining_capacity_bytes(LOCAL_RECORD_CAPACITY_MIN),
+            remaining_bytes: registry.remaining_bytes(),
             response_cache_bytes: shared.response_cache.size_bytes(),
             forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.stats(registry),

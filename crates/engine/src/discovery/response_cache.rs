@@ -25,6 +25,9 @@ use domain::naming::{
 const IDLE_SWEEPS_BEFORE_EVICTION: u8 = 3;
 /// Maximum number of cached responses per service. Clients can choose any filter, so there may be many.
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
+/// A service keeps this many responses even if they exceed the limit of the whole cache. Otherwise, each reader of
+/// its usual formats would render it again.
+const OVERSIZED_RESPONSES_MAX: usize = 3;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
 /// Minimum instance count at which a service's instance snapshot is cached along with its responses. Copying a snapshot
@@ -259,14 +262,18 @@ impl ServiceResponses {
             return;
         }
         if self.ready.len() >= RESPONSES_PER_SERVICE_MAX {
-            let ages = self.ready.iter().enumerate();
-            if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.last_read) {
-                self.ready.swap_remove(oldest);
-            }
+            self.evict_least_recently_read();
         }
         // Most services are read with one filter and format.
         self.ready.reserve_exact(1);
         self.ready.push(response);
+    }
+
+    fn evict_least_recently_read(&mut self) {
+        let ages = self.ready.iter().enumerate();
+        if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.last_read) {
+            self.ready.swap_remove(oldest);
+        }
     }
 }
 
@@ -396,11 +403,15 @@ impl ResponseCache {
         });
         self.bytes -= shown.size_bytes();
         change(shown);
+        let bytes_max = self.capacity.response_cache_bytes_max();
+        while shown.ready.len() > OVERSIZED_RESPONSES_MAX && shown.size_bytes() > bytes_max {
+            shown.evict_least_recently_read();
+        }
         self.bytes += shown.size_bytes();
         let own_bytes = shown.size_bytes();
         drop(bucket);
         // One service may exceed the limit. Otherwise, each of its readers would render it again.
-        while self.bytes.saturating_sub(own_bytes) > self.capacity.response_cache_bytes_max() {
+        while self.bytes.saturating_sub(own_bytes) > bytes_max {
             self.evict_oldest();
         }
     }

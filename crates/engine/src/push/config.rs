@@ -493,7 +493,7 @@ mod tests {
 
     use super::super::dirty_set::ItemSelection;
     use super::*;
-    use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
+    use crate::capacity::connections_max_for_memory;
     use domain::model::{Md5, NamespaceId};
 
     fn config_key(name: &str) -> ConfigKey {
@@ -599,12 +599,13 @@ mod tests {
             let mut long = config_key(&"d".repeat(1 << 20));
             std::iter::from_fn(|| watch.batch().add(&mut long, ClientConfigVersion::Absent).ok()).count()
         };
-        assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
+        assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (19, 96));
     }
 
     /// A few connections that listen to as much as possible must not exhaust the memory for all others.
     #[test]
     fn greedy_clients_cannot_exhaust_budget() {
+        let budget_bytes = Capacity::default().watch_bytes_left();
         let push = ConfigPush::new(Arc::default());
         let add = |watch: &mut ClientConfigWatches, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
@@ -621,12 +622,9 @@ mod tests {
             .map(|watch| (0..).take_while(|number| add(watch, *number)).count())
             .collect();
         // The first client gets a fifth of the budget, the second a fifth of the rest, and so on.
+        assert!(taken[0] * 5 * (128 << 10) >= budget_bytes * 9 / 10, "{taken:?}");
         assert!(
-            taken[0] * 5 * (128 << 10) >= WATCH_BYTES_MIN * 9 / 10,
-            "{taken:?}"
-        );
-        assert!(
-            push.lock().listeners.charged_bytes() < WATCH_BYTES_MIN * 3 / 4,
+            push.lock().listeners.charged_bytes() < budget_bytes * 3 / 4,
             "{taken:?}"
         );
         let mut other = push.register_client("", "2", None, None);

@@ -23,7 +23,9 @@ use std::sync::Arc;
 use slab::Slab;
 
 use crate::capacity::{Capacity, WatchKind};
+use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
+use domain::naming::Filter;
 
 /// Memory charged for each additional watch of an already watched config or service, in bytes: both sides of the
 /// index, and the connection's own data. Hash tables that have just doubled in capacity take nearly this much
@@ -47,6 +49,24 @@ impl WatchedName for ConfigKey {
 impl WatchedName for ServiceKey {
     const WATCH_KIND: WatchKind = WatchKind::Services;
     const FIRST_WATCH_BYTES: usize = 256;
+}
+
+/// The data that is stored with a watch.
+pub trait WatchData {
+    /// Memory charged for the parts whose size the client chooses, in bytes.
+    fn variable_bytes(&self) -> usize;
+}
+
+impl WatchData for ClientConfigVersion {
+    fn variable_bytes(&self) -> usize {
+        0
+    }
+}
+
+impl WatchData for Arc<Filter> {
+    fn variable_bytes(&self) -> usize {
+        self.clusters.len()
+    }
 }
 
 /// A single client may use at most 1/N of the remaining memory budget for watches, where N is this value.
@@ -142,7 +162,7 @@ impl<K, S, T> WatchIndex<K, S, T> {
     }
 }
 
-impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
+impl<K: WatchedName, S: WatchData, T> WatchIndex<K, S, T> {
     /// Registers a watcher without watches.
     pub fn add_watcher(&mut self, owner: T) -> WatcherId {
         WatcherId(self.watchers.insert(Watcher {
@@ -177,16 +197,19 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
             // Grow by a quarter, because doubling the capacity would leave up to half of the memory unused.
             of_watcher.watches.reserve_exact(count / 4 + 4);
         }
+        let data_bytes = seen.variable_bytes();
         let slot = Slot(of_watcher.watches.insert(Watch {
             key: index_to_u32(key),
             position: index_to_u32(position),
             seen,
         }));
-        of_watcher.cost_bytes += Self::first_watch_bytes(name);
+        of_watcher.cost_bytes += Self::first_watch_bytes(name) + data_bytes;
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
-        self.capacity
-            .charge_watch_bytes(K::WATCH_KIND, Self::watch_memory_bytes(name, position));
+        self.capacity.charge_watch_bytes(
+            K::WATCH_KIND,
+            Self::watch_memory_bytes(name, position) + data_bytes,
+        );
         (slot, at_key.name.clone())
     }
 
@@ -211,11 +234,12 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
             self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;
         }
         self.watches -= 1;
+        let data_bytes = watch.seen.variable_bytes();
         self.capacity.release_watch_bytes(
             K::WATCH_KIND,
-            Self::watch_memory_bytes(&key.name, key.watches.len()),
+            Self::watch_memory_bytes(&key.name, key.watches.len()) + data_bytes,
         );
-        self.watchers[watcher.0].cost_bytes -= Self::first_watch_bytes(&key.name);
+        self.watchers[watcher.0].cost_bytes -= Self::first_watch_bytes(&key.name) + data_bytes;
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
@@ -287,9 +311,19 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
 
     /// Replaces the data of a watch, if it exists.
     pub fn set_watch_data(&mut self, watcher: WatcherId, slot: Slot, seen: S) {
-        let watcher = self.watchers.get_mut(watcher.0);
-        if let Some(watch) = watcher.and_then(|watcher| watcher.watches.get_mut(slot.0)) {
-            watch.seen = seen;
+        let Some(watcher) = self.watchers.get_mut(watcher.0) else {
+            return;
+        };
+        let Some(watch) = watcher.watches.get_mut(slot.0) else {
+            return;
+        };
+
+        let new_bytes = seen.variable_bytes();
+        let old_bytes = std::mem::replace(&mut watch.seen, seen).variable_bytes();
+        if new_bytes != old_bytes {
+            watcher.cost_bytes = watcher.cost_bytes + new_bytes - old_bytes;
+            self.capacity.charge_watch_bytes(K::WATCH_KIND, new_bytes);
+            self.capacity.release_watch_bytes(K::WATCH_KIND, old_bytes);
         }
     }
 
@@ -338,7 +372,7 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
             .watchers
             .get(watcher.0)
             .map_or(0, |watcher| watcher.cost_bytes);
-        own < self.capacity.watch_bytes_left(K::WATCH_KIND) / WATCHER_QUOTA_DIVISOR
+        own < self.capacity.watch_bytes_left() / WATCHER_QUOTA_DIVISOR
     }
 
     /// Memory charged for the only watch of a config or service, in bytes.
@@ -360,7 +394,6 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
-    use domain::config::ClientConfigVersion;
     use domain::model::{Md5, NamespaceId};
 
     fn config_key(number: u64) -> ConfigKey {

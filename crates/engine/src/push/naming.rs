@@ -396,8 +396,18 @@ impl ClientSubscriptions {
     }
 
     /// Changes the cluster filter of a subscription.
-    pub fn set_filter(&self, slot: Slot, filter: Arc<Filter>) {
-        self.push.lock().listeners.set_watch_data(self.id, slot, filter);
+    ///
+    /// # Errors
+    /// The filter is longer than the previous one, and the client has no memory left.
+    pub fn set_filter(&self, slot: Slot, filter: Arc<Filter>) -> Result<(), TooManySubscriptions> {
+        let mut shared = self.push.lock();
+        let before = shared.listeners.watch_data(self.id, slot);
+        let is_longer = before.is_some_and(|before| filter.clusters.len() > before.clusters.len());
+        if is_longer && !shared.listeners.has_capacity(self.id) {
+            return Err(TooManySubscriptions);
+        }
+        shared.listeners.set_watch_data(self.id, slot, filter);
+        Ok(())
     }
 
     /// Removes subscriptions, a few per lock acquisition.

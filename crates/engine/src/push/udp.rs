@@ -25,6 +25,8 @@ use domain::naming::{RegistryEvent, ServiceLinks};
 /// Maximum number of subscriptions on this node; they take about 20 MiB. Additional clients are not notified and rely
 /// on polling.
 const SUBSCRIBERS_MAX: usize = 50_000;
+/// Maximum total length of the names in all subscriptions, in bytes. Clients choose these lengths.
+const NAME_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of subscriptions per address. A client has one for each service that it uses.
 const SUBSCRIPTIONS_PER_ADDRESS_MAX: usize = 2_000;
 /// Each list query renews the subscription for this long. A Java 1.x client waits 50 s for a frozen node, and sends no
@@ -209,6 +211,8 @@ impl UdpPush {
 struct Subscribers {
     services: HashMap<ServiceKey, BTreeMap<UdpTarget, Subscriber>>,
     count: usize,
+    /// The sum of [`name_bytes`] over all subscriptions.
+    name_bytes: usize,
     by_address: HashMap<IpAddr, usize>,
     /// The links for which all changes have been scheduled.
     links: Arc<ServiceLinks>,
@@ -256,6 +260,11 @@ impl Subscribers {
         if self.count >= SUBSCRIBERS_MAX || of_address >= SUBSCRIPTIONS_PER_ADDRESS_MAX {
             return false;
         }
+        let all_name_bytes = self.name_bytes + name_bytes(service, &target, &client);
+        if all_name_bytes > NAME_BYTES_MAX {
+            return false;
+        }
+        self.name_bytes = all_name_bytes;
         let fresh = Subscriber {
             client,
             expires,
@@ -394,6 +403,7 @@ impl Subscribers {
             self.services.remove(service);
         }
         self.count -= 1;
+        self.name_bytes -= name_bytes(service, target, &one.client);
         let ip = target.address.ip();
         if let Some(count) = self.by_address.get_mut(&ip) {
             *count -= 1;
@@ -402,6 +412,10 @@ impl Subscribers {
             }
         }
     }
+}
+
+fn name_bytes(service: &ServiceKey, target: &UdpTarget, client: &UdpClientInfo) -> usize {
+    service.grouped_name().len() + target.clusters.len() + client.agent.len() + client.app.len()
 }
 
 /// Changes the next deadline of a subscriber.
@@ -454,6 +468,24 @@ mod tests {
             udp_target(port),
             UdpClientInfo::default()
         ));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn names_of_subscriptions_are_limited_in_bytes() {
+        let push = UdpPush::default();
+        let start = clock::now();
+        let subscribe_long = |port| {
+            let target = UdpTarget {
+                clusters: "c".repeat(NAME_BYTES_MAX / 2).into(),
+                ..udp_target(port)
+            };
+            push.subscribe(start, &service_key("s"), target, UdpClientInfo::default())
+        };
+        assert!(subscribe_long(1));
+        assert!(!subscribe_long(2));
+
+        push.remove_expired(start + SUBSCRIPTION_TTL);
+        assert!(subscribe_long(2));
     }
 
     #[tokio::test(start_paused = true)]

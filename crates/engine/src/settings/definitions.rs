@@ -146,7 +146,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_GRPC_CONNECTIONS_MAX",
         "grpc-connections-max",
         "COUNT",
-        "derived from RNACOS_MEMORY, at least 16384",
+        "derived from RNACOS_MEMORY",
         "Maximum number of open gRPC client connections. Client IPs with few connections may exceed it by 10% in \
          total. Other excess connections are closed.",
     ),

@@ -77,7 +77,7 @@ fn connection_limit_scales_with_memory_unless_set() {
         let settings = load_settings(&[], pairs, "").unwrap().settings;
         settings.network.grpc_connections_max
     };
-    assert_eq!(connections(&[("RNACOS_MEMORY", "512MiB")]), 16_384);
+    assert_eq!(connections(&[("RNACOS_MEMORY", "512MiB")]), 2_912);
     assert_eq!(connections(&[("RNACOS_MEMORY", "24GiB")]), 276_707);
     let both = [("RNACOS_MEMORY", "24GiB"), ("RNACOS_GRPC_CONNECTIONS_MAX", "7")];
     assert_eq!(connections(&both), 7);

@@ -12,7 +12,6 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::Instant;
 
 use super::support::*;
-use crate::body::TOTAL_BODY_BYTES_MAX;
 
 #[tokio::test(start_paused = true)]
 async fn request_checks_run_in_nacos_order() {
@@ -371,12 +370,8 @@ fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
     let port = TestGrpcServer::start();
-    let whole_room = || {
-        port.gateway
-            .body_budget
-            .try_reserve(TOTAL_BODY_BYTES_MAX)
-            .is_some()
-    };
+    let budget = &port.gateway.budgets.grpc_messages;
+    let whole_room = || budget.try_reserve(budget.total_bytes()).is_some();
     let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let started = Instant::now();
@@ -408,11 +403,8 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
     let port = TestGrpcServer::start();
     let (mut innocent, mut acknowledging, ours) = port.registered_client().await;
     let (mut other, mut large, theirs) = port.registered_client().await;
-    let _all = port
-        .gateway
-        .body_budget
-        .try_reserve(TOTAL_BODY_BYTES_MAX)
-        .expect("nobody has any");
+    let budget = &port.gateway.budgets.grpc_messages;
+    let _all = budget.try_reserve(budget.total_bytes()).expect("nobody has any");
     let (first, second) = split_setup_message(1 << 10);
     acknowledging.send_raw(first).await.unwrap();
     assert_eq!(innocent.health_check().await.result_and_error_code(), (200, 0));

@@ -10,12 +10,11 @@ use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame, Incoming};
 
-use super::limits::{BODY_BYTES_MAX, BODY_IDLE_TIMEOUT, BUDGET_EXEMPT_BODY_BYTES_MAX, TOTAL_BODY_BYTES_MAX};
+use super::limits::{BODY_BYTES_MAX, BODY_IDLE_TIMEOUT, BUDGET_EXEMPT_BODY_BYTES_MAX};
 use crate::reply::{self, Reply, TEXT_PLAIN_UTF8};
+use crate::request_weight::BUDGET_EXHAUSTED_MESSAGE;
 use crate::router::RouteMatch;
-
-/// Limits the total size of request bodies that are being read in this process.
-static BODY_MEMORY_BUDGET: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(TOTAL_BODY_BYTES_MAX);
+use engine::capacity::{MemoryBudget, MemoryReservation};
 
 /// How much of the body was read from the connection.
 pub(super) struct BodyReadProgress {
@@ -53,10 +52,62 @@ impl BodyRejection {
     }
 }
 
+/// A body, and the memory that stays reserved for as long as any part of it is in use.
+struct ChargedBody {
+    bytes: Bytes,
+    _reservation: MemoryReservation,
+}
+
+impl AsRef<[u8]> for ChargedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The memory that is reserved for a body while it is read.
+struct BodyReservation<'a> {
+    budget: &'a MemoryBudget,
+    reservation: Option<MemoryReservation>,
+    bytes: usize,
+}
+
+impl BodyReservation<'_> {
+    fn grow_to(&mut self, bytes: usize) -> std::result::Result<(), BodyRejection> {
+        if bytes <= self.bytes.max(BUDGET_EXEMPT_BODY_BYTES_MAX) {
+            return Ok(());
+        }
+        // Whole steps avoid rounding errors, which would add up over the chunks of a body.
+        let bytes = bytes.next_multiple_of(BUDGET_EXEMPT_BODY_BYTES_MAX);
+        let Some(more) = self.budget.try_reserve(bytes - self.bytes) else {
+            return Err(body_rejection(
+                StatusCode::SERVICE_UNAVAILABLE,
+                BUDGET_EXHAUSTED_MESSAGE,
+            ));
+        };
+        match &mut self.reservation {
+            Some(reservation) => reservation.merge(more),
+            None => self.reservation = Some(more),
+        }
+        self.bytes = bytes;
+        Ok(())
+    }
+
+    fn attach_to(self, bytes: Bytes) -> Bytes {
+        match self.reservation {
+            Some(reservation) => Bytes::from_owner(ChargedBody {
+                bytes,
+                _reservation: reservation,
+            }),
+            None => bytes,
+        }
+    }
+}
+
 /// Reads a complete body into memory, enforcing the size limit, the memory budget and the idle timeout.
 pub(super) async fn read_body(
     mut body: Incoming,
     headers: &HeaderMap,
+    budget: &MemoryBudget,
     read: &mut BodyReadProgress,
 ) -> std::result::Result<Bytes, BodyRejection> {
     if body.is_end_stream() {
@@ -73,19 +124,13 @@ pub(super) async fn read_body(
     if announced.is_some_and(|length| length > BODY_BYTES_MAX) {
         return Err(too_large());
     }
-    let expected = announced.unwrap_or(BODY_BYTES_MAX);
-    let _room = if expected > BUDGET_EXEMPT_BODY_BYTES_MAX {
-        // Each permit stands for one byte. 32 MiB fits into u32.
-        match BODY_MEMORY_BUDGET.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
-            Ok(room) => Some(room),
-            Err(_) => {
-                let text = "too many concurrent large requests: the request was not processed, try again";
-                return Err(body_rejection(StatusCode::SERVICE_UNAVAILABLE, text));
-            }
-        }
-    } else {
-        None
+    let mut room = BodyReservation {
+        budget,
+        reservation: None,
+        bytes: 0,
     };
+    room.grow_to(announced.unwrap_or_default())?;
+
     let mut first = Bytes::new();
     let mut whole = BytesMut::new();
     loop {
@@ -93,6 +138,11 @@ pub(super) async fn read_body(
             break;
         };
         let Ok(data) = frame.into_data() else { continue };
+        let received = first.len() + whole.len() + data.len();
+        if received > BODY_BYTES_MAX {
+            return Err(too_large());
+        }
+        room.grow_to(received)?;
         if first.is_empty() && whole.is_empty() {
             first = data;
             if body.is_end_stream() {
@@ -104,13 +154,10 @@ pub(super) async fn read_body(
             whole.reserve(announced.unwrap_or(2 * first.len()));
             whole.extend_from_slice(&std::mem::take(&mut first));
         }
-        if whole.len() + data.len() > BODY_BYTES_MAX {
-            return Err(too_large());
-        }
         whole.extend_from_slice(&data);
     }
     read.is_complete = true;
-    Ok(if whole.is_empty() { first } else { whole.freeze() })
+    Ok(room.attach_to(if whole.is_empty() { first } else { whole.freeze() }))
 }
 
 /// The next frame, or a rejection if it does not arrive in time. Usually it has already arrived, and no timer is

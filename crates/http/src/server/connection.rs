@@ -299,7 +299,8 @@ async fn read_form(
         None
     };
     if body.is_end_stream() || !upload::is_file_upload(route, headers) {
-        return Ok((read_body(body, headers, read).await?, None));
+        let budget = &services.node.request_budgets.http_bodies;
+        return Ok((read_body(body, headers, budget, read).await?, None));
     }
     read.content_length = declared_length(headers).map(|length| length as u64);
     let received = Box::pin(upload::receive_upload(services, body, headers)).await?;
@@ -387,6 +388,11 @@ async fn admit_and_handle(
     {
         return error_reply(route.dialect, &error);
     }
+    let budget = &services.node.request_budgets.parsed_values;
+    let _parsed = match crate::request_weight::reserve(budget, &request.body, &call.params) {
+        Ok(reservation) => reservation,
+        Err(error) => return error_reply(route.dialect, &error),
+    };
     let audited =
         guard::is_audited(route).then(|| (call.identity.clone(), guard::trusted_client_ip(&request)));
     let permissions = guard::is_checked_by_handler(&call).then(|| call.permissions());

@@ -34,7 +34,5 @@ pub(crate) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which an idle connection is closed.
 pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(75);
-/// Maximum total size of the request bodies that the process reads concurrently, in bytes. Additional requests get 503.
-pub(crate) const TOTAL_BODY_BYTES_MAX: usize = 512 << 20;
-/// Bodies up to this size, in bytes, do not count toward the process-wide limit.
+/// Bodies up to this size, in bytes, do not count toward the memory budget of the node.
 pub(crate) const BUDGET_EXEMPT_BODY_BYTES_MAX: usize = 64 << 10;

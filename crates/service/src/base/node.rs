@@ -8,6 +8,7 @@ use storage::WriterMetrics;
 use tokio::time::Instant;
 
 use domain::model::{Subnet, address};
+use engine::capacity::RequestBudgets;
 use engine::clock;
 use engine::cluster::Identity;
 use engine::settings::{Exposure, Network, Settings};
@@ -39,6 +40,8 @@ pub struct ThisNode {
     pub(crate) started: Instant,
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
+    /// Limits the memory of the requests in progress.
+    pub request_budgets: RequestBudgets,
     /// Whether this node serves only its own machine.
     pub is_local: bool,
     /// The proxies and web sites that this node trusts.
@@ -108,6 +111,7 @@ impl ThisNode {
             writer,
             started: clock::now(),
             connections_max: settings.network.connections_max,
+            request_budgets: RequestBudgets::new(settings.operation.memory_bytes),
             is_local: settings.access.exposure == Exposure::Local,
             trusted: TrustedSources {
                 proxies: settings.network.trusted_proxies.clone(),

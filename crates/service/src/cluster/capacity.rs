@@ -39,9 +39,6 @@ impl CapacityGauges {
             .saturating_sub(self.grpc.peers.load(Relaxed));
         let kinds = [WatchKind::Configs, WatchKind::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
-        // Config listeners and service subscriptions share one limit. Report it as full as soon as either
-        // kind is rejected.
-        let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [
             LimitUsage::new(
@@ -57,7 +54,7 @@ impl CapacityGauges {
             LimitUsage::new(
                 LimitUsage::LISTENERS,
                 watch_bytes,
-                watch_bytes + for_configs.min(for_services),
+                watch_bytes + capacity.watch_bytes_left(),
             ),
             LimitUsage::new(
                 LimitUsage::RESPONSE_CACHE,

@@ -101,12 +101,12 @@ impl ServiceRegistry {
         let before =
             |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
-        let command = Command::Naming(NamingCommand::InstancePut {
+        let command = NamingCommand::InstancePut {
             service: service.clone(),
             endpoint,
             persistent,
-        });
-        match self.log.propose(caller, command).await? {
+        };
+        match self.propose_within_budget(caller, command).await? {
             Outcome::NamingDone => {
                 for place in before {
                     self.deregister_persistent(service.clone(), place, caller).await?;
@@ -156,14 +156,8 @@ impl ServiceRegistry {
         if self.service_kind(&service).is_some() {
             return Err(exists);
         }
-        match self
-            .log
-            .propose(
-                caller,
-                Command::Naming(NamingCommand::ServiceCreate { service, settings }),
-            )
-            .await?
-        {
+        let command = NamingCommand::ServiceCreate { service, settings };
+        match self.propose_within_budget(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::Exists) => Err(exists),
             other => Err(unexpected_outcome_error(other)),
@@ -186,14 +180,8 @@ impl ServiceRegistry {
             return Err(service_not_found(&service));
         };
         settings.ephemeral = kind == InstanceKind::Ephemeral;
-        match self
-            .log
-            .propose(
-                caller,
-                Command::Naming(NamingCommand::ServicePut { service, settings }),
-            )
-            .await?
-        {
+        let command = NamingCommand::ServicePut { service, settings };
+        match self.propose_within_budget(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
                 Err(instance_kind_mismatch_error(&named, InstanceKind::Persistent))
@@ -280,13 +268,13 @@ impl ServiceRegistry {
                 format!("service not found:{named}"),
             ));
         };
-        let command = Command::Naming(NamingCommand::ClusterPut {
+        let command = NamingCommand::ClusterPut {
             service,
             cluster: cluster.into(),
             settings,
             ephemeral: kind == InstanceKind::Ephemeral,
-        });
-        match self.log.propose(caller, command).await? {
+        };
+        match self.propose_within_budget(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
                 Err(instance_kind_mismatch_error(&named, InstanceKind::Persistent))
@@ -503,12 +491,12 @@ impl ServiceRegistry {
         if self.service_kind(service) == Some(InstanceKind::Persistent) {
             self.check_namespace_writable(service, caller)?;
         }
-        let command = Command::Naming(NamingCommand::OverridePut {
+        let command = NamingCommand::OverridePut {
             service: service.clone(),
             endpoints,
             patch,
-        });
-        match self.log.propose(caller, command).await? {
+        };
+        match self.propose_within_budget(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(rejection @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
                 NamingRejection::Instance,

@@ -77,7 +77,7 @@ pub struct NamingClient {
     subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
     /// Subscriptions for which the client has no permission. This lock is never held together with the `subscriptions`
     /// lock.
-    withheld: Mutex<HashMap<ServiceKey, Filter>>,
+    withheld: Mutex<denied_subscriptions::DeniedSubscriptions>,
 }
 
 #[derive(Debug)]
@@ -263,7 +263,8 @@ impl NamingClient {
             Entry::Occupied(mut found) => {
                 let subscription = found.get_mut();
                 if subscription.filter != filter {
-                    self.watch.set_filter(subscription.slot, Arc::clone(&filter));
+                    let changed = self.watch.set_filter(subscription.slot, Arc::clone(&filter));
+                    changed.map_err(|_| full())?;
                     subscription.filter = filter;
                 }
                 subscription.held_until_us = self.earliest_push_us();

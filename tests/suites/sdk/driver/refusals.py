@@ -180,19 +180,28 @@ def pressure(site: Site) -> None:
         time.sleep(LASTS)
 
 
+def registers(filler: Client, service: str, batch: list[dict[str, Any]]) -> bool:
+    try:
+        fields = {"client": "filler", "service": service, "group": GROUP, "clusters": []}
+        return bool(filler.call("batch", 60, instances=batch, **fields))
+    except SdkError:
+        return False
+
+
 def full_registry(site: Site) -> None:
-    """The node has a million instances, and no memory for more, while the applications start."""
+    """The node has no memory for more instances while the applications start."""
     go = [sdk for sdk in site.sdks if sdk.name == "go"]
     check(go, "the Go SDK is needed to fill the registry")
     site.open(1, RNACOS_MEMORY="512MiB")
     filler = site.spawn(go[0], "filler")
-    batch = [instance(1, port=port) for port in range(1, 10_001)]
-    for number in range(100):
-        client = f"filler-{number // 10}"
-        if number % 10 == 0:
-            filler.call("connect", client=client, domain="naming", servers=[site.node.address], timeoutMs=30000)
-        fields = {"client": client, "service": f"filler-{number}", "group": GROUP, "clusters": []}
-        check(filler.call("batch", 60, instances=batch, **fields), f"batch {number} was refused")
+    filler.call("connect", client="filler", domain="naming", servers=[site.node.address], timeoutMs=30000)
+    # With metadata, the instances that one connection may have are enough. Smaller batches fill the rest.
+    padding = {"padding": "x" * 500}
+    for size, metadata in ((5_000, padding), (500, padding), (50, padding), (1, {})):
+        batch = [instance(1, port=port) | {"metadata": metadata} for port in range(1, size + 1)]
+        for number in range(40):
+            if not registers(filler, f"filler-{size}-{number}", batch):
+                break
     site.start_applications()
     time.sleep(LASTS)
     filler.kill()

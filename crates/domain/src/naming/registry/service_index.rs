@@ -19,6 +19,8 @@ pub(in crate::naming) struct ServiceIndex {
     pub(super) instances: usize,
     /// Approximate memory of the instances of all services, including those that consumers do not see.
     pub(in crate::naming) entry_bytes: usize,
+    /// Approximate memory of the operator settings of all services.
+    pub(in crate::naming) settings_bytes: usize,
     count: usize,
     /// Number of visible changes of all services so far.
     pub(super) change_count: u64,

@@ -219,18 +219,12 @@ fn replicated_records_use_capacity_and_are_never_rejected() {
     let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 100);
     b.set_memory_limit(a.memory_bytes() / 2);
-    assert!(b.remaining_capacity(0) >= 50);
+    assert!(b.remaining_bytes() >= 50 * 480);
     replicate_changes(1, &a, &mut b);
     assert_eq!((b.instance_count(), b.memory_bytes()), (100, a.memory_bytes()));
-    assert_eq!((b.remaining_capacity(0), b.remaining_capacity(3)), (0, 3));
-    register(&mut b, 2, &connection("d"), "s0", 99);
-    assert_eq!(
-        b.remaining_capacity(3),
-        2,
-        "only own records count for the minimum"
-    );
+    assert_eq!(b.remaining_bytes(), 0);
     while b.drop_records_of_origin(3, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}
-    assert!(b.remaining_capacity(0) > 20);
+    assert!(b.remaining_bytes() > 20 * 480);
 }
 
 #[test]

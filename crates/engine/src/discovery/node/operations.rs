@@ -1,7 +1,6 @@
 //! Executes the HTTP writes of instances, whether this node has received them or another has forwarded them.
 
 use super::{Discovery, DiscoveryState, duration_to_ms};
-use crate::capacity::LOCAL_RECORD_CAPACITY_MIN;
 use crate::discovery::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
 use crate::discovery::network::{FORWARD_TIMEOUT, Routing};
 use domain::model::Endpoint;
@@ -179,12 +178,19 @@ fn execute_on_registry(
         endpoint,
         kind,
     } = operation;
-    let full = registry.remaining_capacity(LOCAL_RECORD_CAPACITY_MIN) == 0;
-    let goes = matches!(
-        kind,
-        OperationKind::Deregister | OperationKind::DeregisterAnywhere
-    );
-    if full && !goes && registry.instance(&service, &endpoint).is_none() {
+    let has_room = match &kind {
+        OperationKind::Register { instance, .. } => {
+            let instances = std::iter::once((&endpoint, &**instance));
+            registry.has_room_for_instances(&Owner::Heartbeats, &service, instances)
+        }
+        OperationKind::Beat { full: Some(full) } => {
+            registry.has_room_for_heartbeat(&service, &endpoint, full)
+        }
+        OperationKind::Beat { full: None }
+        | OperationKind::Deregister
+        | OperationKind::DeregisterAnywhere => true,
+    };
+    if !has_room {
         return OperationResult::Full;
     }
     match kind {

@@ -115,6 +115,9 @@ impl Discovery {
             boot,
         };
         shared.registry = Registry::new(me, RegistryClocks::new(times, now_ms));
+        shared
+            .registry
+            .set_memory_limit(self.capacity.registry_bytes_max());
         let links = Arc::clone(self.service_links.load().namespace_links());
         shared.registry.set_links(now_ms, links);
         shared.row_load_state = NamingLoadState::NotLoaded;

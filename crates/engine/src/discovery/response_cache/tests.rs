@@ -154,6 +154,21 @@ fn rare_filters_do_not_evict_popular_response() {
 }
 
 #[test]
+fn filters_cannot_multiply_a_list_above_the_limit() {
+    let capacity = Arc::new(Capacity::new(1_000, 1, 1));
+    let mut responses = ResponseCache::new(capacity);
+    let registry = test_registry(10);
+    assert!(!is_cached(&mut responses, &registry, "DEFAULT,z"));
+    let list_bytes = responses.size_bytes();
+
+    for other in 'a'..='y' {
+        assert!(!is_cached(&mut responses, &registry, &format!("DEFAULT,{other}")));
+    }
+    assert_eq!(responses.size_bytes(), OVERSIZED_RESPONSES_MAX * list_bytes);
+    assert!(is_cached(&mut responses, &registry, "DEFAULT,y"));
+}
+
+#[test]
 fn least_recently_read_responses_are_evicted_first() {
     let mut responses = ResponseCache::default();
     let mut registry = test_registry(0);

@@ -177,7 +177,7 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
         .count();
     assert_eq!(
         taken,
-        crate::capacity::WATCH_BYTES_MIN / (2 << 20) / 5 + 1,
+        Capacity::default().watch_bytes_left() / (2 << 20) / 5 + 1,
         "a quarter of what is left"
     );
     assert!(
@@ -191,4 +191,27 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let found = push.service_subscribers(&service_key(&format!("{long}0")));
     assert_eq!((found.len(), &*found[0].0.client.id), (1, "a"));
     assert_eq!(push.service_subscribers(&service_key("none")).len(), 0);
+}
+
+#[test]
+fn cluster_filters_count_towards_the_budget() {
+    let capacity = Arc::new(Capacity::default());
+    let budget_bytes = capacity.watch_bytes_left();
+    let push = NamingPush::new(Arc::clone(&capacity));
+    let watch = push.register_client(client_info("a"));
+    let long = Arc::new(Filter {
+        clusters: "c,".repeat(1 << 20).into(),
+        ..Filter::default()
+    });
+    let add = |number: usize, filter| watch.add(&service_key(&number.to_string()), filter);
+    let (short, _) = add(0, Arc::default()).unwrap();
+    let (grown, _) = add(1, Arc::default()).unwrap();
+    assert_eq!(watch.set_filter(grown, Arc::clone(&long)), Ok(()));
+
+    assert!((2..100).any(|number| add(number, Arc::clone(&long)).is_err()));
+    assert_eq!(watch.set_filter(short, long), Err(TooManySubscriptions));
+    assert_eq!(watch.set_filter(grown, Arc::default()), Ok(()));
+
+    drop(watch);
+    assert_eq!(capacity.watch_bytes_left(), budget_bytes);
 }

@@ -1,13 +1,14 @@
 //! The ephemeral instances that a gRPC connection registers and deregisters.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::{BATCH_INSTANCES_MAX, INSTANCES_PER_CONNECTION_MAX, NamingClient};
 use crate::base::injected_bugs;
 use crate::naming::instance_kind_mismatch_error;
+use crate::naming::memory::registry_full_error;
 use domain::model::{Endpoint, ServiceKey, address};
-use domain::naming::{Instance, Registry};
-use engine::capacity::LOCAL_RECORD_CAPACITY_MIN;
+use domain::naming::{Instance, Owner, Registry};
 use engine::error::{Error, Result};
 
 /// An instance that replaces more addresses than this counts as the remainder of their batch.
@@ -80,15 +81,20 @@ impl NamingClient {
     ) -> Result<Vec<Endpoint>> {
         registry.extend_reconnect_window(now_ms, &self.id);
         let registered = registry.instance_count_of_connection(&self.id);
-        let free_slots = registry
-            .remaining_capacity(LOCAL_RECORD_CAPACITY_MIN)
-            .min(INSTANCES_PER_CONNECTION_MAX.saturating_sub(registered));
+        let free_slots = INSTANCES_PER_CONNECTION_MAX.saturating_sub(registered);
         // Repeated registrations do not count against the instance limit.
         let is_new = |(endpoint, ..): &&RegisteredInstance| registry.instance(service, endpoint).is_none();
         if instances.len() > free_slots && instances.iter().filter(is_new).count() > free_slots {
             return Err(Error::Overloaded(
-                "this node or this connection has reached its instance limit".to_owned(),
+                "this connection has reached its instance limit".to_owned(),
             ));
+        }
+        let owner = Owner::Connection(Arc::clone(&self.id));
+        let settings = instances
+            .iter()
+            .map(|(endpoint, instance, _)| (endpoint, instance));
+        if !registry.has_room_for_instances(&owner, service, settings) {
+            return Err(registry_full_error());
         }
         if injected_bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut instances) {
             return Ok(Vec::new());
