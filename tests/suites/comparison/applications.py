@@ -1,5 +1,6 @@
 """Providers and consumers. The applications of one SDK share a process of the SDK suite."""
 
+import copy
 import itertools
 import time
 from pathlib import Path
@@ -10,21 +11,30 @@ from client import Client, ClientUnavailable, SdkError
 from network import JVM_ADDRESS, Network, http_port
 from scoring import Expectation, Timeline
 
-# Python consumers subscribe again only every 30 s, which would hide the differences between servers.
-CONSUMER_SDKS = ("java2", "java1", "go")
-SDK_NAMES = (*CONSUMER_SDKS, "python3")
+# The SDKs that have consumers, and providers that are replaced.
+SDK_NAMES = ("java2", "java1", "go", "python3")
+# The gRPC SDKs whose shutdown closes all connections, as a kill does. After a reconnect, that of Python can leave one.
+KILLABLE_SDKS = ("java2", "go")
+# This SDK subscribes again only every 30 s. That would hide the differences between servers, so its consumers are
+# scored separately.
+PYTHON_SDK = "python3"
+# The HTTP client of this SDK stays with the first node of its list until it gets an error.
+STICKY_SDK = "python2"
 GROUP = "DEFAULT_GROUP"
 PROVIDER_PORT = 8080
 # The default of the Java SDK.
 REQUEST_TIMEOUT_MS = 3000
 # A Java 1.x request waits 50 s for a frozen node.
 CALL_TIMEOUT_S = 120
+SUBSCRIBE_OPTIONS: dict[str, dict[str, object]] = {"java1": {"cached": True}, PYTHON_SDK: {"clusters": []}}
 
 
 def prepare_sdks(build: Path) -> list[Any]:
-    selected = [sdk for sdk in sdks.ALL if sdk.name in SDK_NAMES]
+    selected = [copy.copy(sdk) for sdk in sdks.ALL if sdk.name in (*SDK_NAMES, STICKY_SDK)]
     for sdk in selected:
         sdk.prepare(build)
+        if isinstance(sdk, sdks.Python) and sdk.name == STICKY_SDK:
+            sdk.program = sdks.Python0.program
     return selected
 
 
@@ -39,7 +49,7 @@ def start_process(sdk: Any, folder: Path) -> Client:
 
 
 class Application:
-    """An application with its own SDK clients. It knows all nodes."""
+    """An application with its own SDK clients. It knows all nodes, in the order of their numbers."""
 
     numbers = itertools.count(1)
 
@@ -95,10 +105,10 @@ class Provider:
 
 
 class Consumer(Application):
-    """Subscribes to services, and listens to configs."""
+    """Subscribes to services, and may listen to configs."""
 
     def subscribe(self, service: str) -> bool:
-        options = {"cached": True} if self.sdk == "java1" else {}
+        options = SUBSCRIBE_OPTIONS.get(self.sdk, {})
         return self.call("naming", "subscribe", service=service, listener=f"{self.name} {service}", **options)
 
     def listen(self, data_id: str) -> bool:

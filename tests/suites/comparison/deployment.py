@@ -1,6 +1,7 @@
 """The workload: providers are replaced and configs are published, while consumers watch."""
 
 import collections
+import dataclasses
 import enum
 import itertools
 import random
@@ -8,11 +9,21 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from applications import CONSUMER_SDKS, GROUP, PROVIDER_PORT, SDK_NAMES, Application, Consumer, Provider
+from applications import (
+    GROUP,
+    KILLABLE_SDKS,
+    PROVIDER_PORT,
+    PYTHON_SDK,
+    SDK_NAMES,
+    STICKY_SDK,
+    Application,
+    Consumer,
+    Provider,
+)
 from client import Client
 from network import JVM_ADDRESS
-from scoring import Expectation, Period, Score, duration, stale_periods, wrong_seconds
-from servers import Servers
+from scoring import Expectation, PairScore, Period, Score, duration, score_pair, stale_periods, summarize
+from servers import AFFECTED, Servers
 from testkit import WaitTimeout, check, parallel, wait
 
 SERVICES = [f"service-{number}" for number in range(6)]
@@ -22,12 +33,16 @@ NEW_CONTENT = "new"
 # Numbers of providers for each SDK. Two more stay disabled.
 REPLACED_COUNT = 15
 STEADY_COUNT = 6
-# Each SDK goes through every kind of replacement this many times.
-REPLACEMENT_ROUNDS = 6
-DURATION_S = 135
+# In this time, each SDK goes through every kind of replacement once.
+REPLACEMENT_ROUND_S = 22.5
 READ_INTERVAL_S = 5
 DRAIN_S = 10
 RESTART_DELAY_S = 4
+# A provider registers here to show that it has a working connection. No consumer subscribes to it.
+WITNESS_SERVICE = "witness"
+RETURN_TIMEOUT_S = 120
+# The time from the second registration of a provider to its death.
+RETURNED_LIFETIME_S = 1
 
 Step = tuple[float, Callable[[], object]]
 
@@ -44,11 +59,17 @@ class Exit(enum.Enum):
 
 class Deployment:
     def __init__(self, servers: Servers, processes: dict[str, Client]) -> None:
+        self.servers = servers
         self.nodes = list(servers.nodes.values())
         self.network = servers.network
         self.processes = processes
         self.providers: list[Provider] = []
+        # The providers on the affected node that are killed after they have registered again.
+        self.returning: list[Provider] = []
+        self.listed_after_return_s: list[float] = []
         self.consumers: list[Consumer] = []
+        # The consumers that also use configs.
+        self.listeners: list[Consumer] = []
         self.replaceable = {sdk: collections.deque[Provider]() for sdk in SDK_NAMES}
         self.published_at: dict[str, float] = {}
         self.call_results: list[bool] = []
@@ -58,7 +79,12 @@ class Deployment:
         for data_id in [*DATA_IDS, UNCHANGED_DATA_ID]:
             wait("the first publish", partial(self.nodes[0].try_publish, data_id, GROUP, "old"))
         parallel(self.start_providers, SDK_NAMES)
-        self.consumers = parallel(self.start_consumer, list(itertools.product(CONSUMER_SDKS, range(3))))
+        for service in SERVICES:
+            self.start_on_affected_node(STICKY_SDK, service)
+        self.returning = [self.start_on_affected_node(sdk, service) for sdk, service in zip(KILLABLE_SDKS, SERVICES)]
+        self.consumers = parallel(self.start_consumer, list(itertools.product(SDK_NAMES, range(3))))
+        self.listeners = [consumer for consumer in self.consumers if consumer.sdk != PYTHON_SDK]
+        parallel(self.start_listening, self.listeners)
         wait("correct lists before the fault", partial(self.are_lists_correct, set(Expectation)), 120, 1)
         self.network.unpin_all()
 
@@ -75,17 +101,28 @@ class Deployment:
             if index < REPLACED_COUNT:
                 self.replaceable[sdk].append(provider)
 
+    def start_on_affected_node(self, sdk: str, service: str) -> Provider:
+        provider = self.new_provider(sdk, service)
+        self.network.pin(provider.address, AFFECTED)
+        check(provider.application.connect("naming"), "a provider cannot connect")
+        wait("the first registration", partial(provider.send, "register"))
+        provider.expect(Expectation.LISTED)
+        return provider
+
     def start_consumer(self, placement: tuple[str, int]) -> Consumer:
         sdk, index = placement
         address = JVM_ADDRESS if sdk == "java1" else self.network.new_address()
         self.pin(address, index)
         consumer = Consumer(sdk, self.processes[sdk], self.network, address)
-        check(consumer.connect("naming") and consumer.connect("config"), "a consumer cannot connect")
+        check(consumer.connect("naming"), "a consumer cannot connect")
         for service in SERVICES:
             wait("a subscription", partial(consumer.subscribe, service))
+        return consumer
+
+    def start_listening(self, consumer: Consumer) -> None:
+        check(consumer.connect("config"), "a consumer cannot connect")
         wait("the first read", partial(consumer.call, "config", "get", dataId=UNCHANGED_DATA_ID))
         check(all(map(consumer.listen, DATA_IDS)), "a consumer cannot listen")
-        return consumer
 
     def pin(self, address: str, index: int) -> None:
         self.network.pin(address, self.nodes[index % len(self.nodes)].number)
@@ -99,18 +136,44 @@ class Deployment:
         self.providers.append(provider)
         return provider
 
-    def plan(self, seed: int) -> list[Step]:
+    def plan(self, seed: int, duration_s: int) -> list[Step]:
         """All steps, each with the second at which it starts."""
         shuffler = random.Random(seed)
         kinds = list(itertools.product(SDK_NAMES, Exit))
-        order = [kind for _ in range(REPLACEMENT_ROUNDS) for kind in shuffler.sample(kinds, len(kinds))]
-        publishes = zip(itertools.cycle(self.consumers), DATA_IDS)
-        reads = zip(self.consumers * (DURATION_S // READ_INTERVAL_S), itertools.cycle(SERVICES))
+        rounds = max(1, round(duration_s / REPLACEMENT_ROUND_S))
+        order = [kind for _ in range(rounds) for kind in shuffler.sample(kinds, len(kinds))]
+        publishes = zip(itertools.cycle(self.listeners), DATA_IDS)
+        reads = zip(self.listeners * (duration_s // READ_INTERVAL_S), itertools.cycle(SERVICES))
         return [
-            *spread([partial(self.replace, sdk, how) for sdk, how in order]),
-            *spread([partial(self.publish, consumer, data_id) for consumer, data_id in publishes]),
-            *spread([partial(self.read, consumer, service) for consumer, service in reads]),
+            *spread([partial(self.replace, sdk, how) for sdk, how in order], duration_s),
+            *spread([partial(self.publish, consumer, data_id) for consumer, data_id in publishes], duration_s),
+            *spread([partial(self.read, consumer, service) for consumer, service in reads], duration_s),
         ]
+
+    def kill_returning_providers(self) -> None:
+        check(self.servers.affected_has_ended.wait(RETURN_TIMEOUT_S), "the affected node has not ended")
+        self.listed_after_return_s = parallel(self.kill_after_return, self.returning)
+
+    def kill_after_return(self, provider: Provider) -> float:
+        """Kills a provider after it has registered again. Returns for how long the servers then list it."""
+        witness = Provider(provider.application, WITNESS_SERVICE)
+
+        def has_returned() -> bool:
+            # The result of the call is no proof, because the Go SDK reports some rejections as success.
+            return witness.send("register") and self.servers.lists(WITNESS_SERVICE, provider.address)
+
+        wait("a provider reconnects", has_returned, RETURN_TIMEOUT_S, 1)
+        wait("a provider registers again", partial(provider.send, "register"), RETURN_TIMEOUT_S, 1)
+        time.sleep(RETURNED_LIFETIME_S)
+
+        provider.expect(Expectation.GONE)
+        provider.kill()
+        killed = time.monotonic()
+        while self.servers.lists(provider.service, provider.address) and time.monotonic() < killed + RETURN_TIMEOUT_S:
+            time.sleep(0.5)
+        seconds = time.monotonic() - killed
+        print(f"{provider.application.name} had registered again, and was listed for {seconds:.1f} s after its death")
+        return seconds
 
     def count(self, has_succeeded: bool) -> bool:
         self.call_results.append(has_succeeded)
@@ -192,34 +255,38 @@ class Deployment:
         """Ignores disabled providers that a server has enabled, because waiting does not repair them."""
         if not self.are_lists_correct({Expectation.LISTED, Expectation.GONE}):
             return False
-        received = (consumer.contents(data_id) for consumer in self.consumers for data_id in self.published_at)
+        received = (consumer.contents(data_id) for consumer in self.listeners for data_id in self.published_at)
         return all(contents and contents[-1][1] == NEW_CONTENT for contents in received)
 
     def score(self, window: Period) -> Score:
-        wrong: dict[Expectation, list[float]] = {expected: [] for expected in set(Expectation) - {Expectation.UNKNOWN}}
-        stale_s = 0.0
-        for consumer in self.consumers:
-            lists = {service: consumer.lists(service) for service in SERVICES}
-            for provider, expected in itertools.product(self.providers, wrong):
-                seconds = wrong_seconds(provider.address, provider.history, expected, lists[provider.service], window)
-                wrong[expected].append(seconds)
-                if seconds > 0:
-                    print(f"{consumer.name}: {provider.application.name} was not {expected.name} for {seconds:.1f} s")
-            stale = [
-                stale_periods(consumer.contents(data_id), published_at, NEW_CONTENT)
-                for data_id, published_at in self.published_at.items()
-            ]
-            stale_s += duration(itertools.chain(*stale), window)
-        return Score(
-            missing_s=sum(wrong[Expectation.LISTED]),
-            dead_s=sum(wrong[Expectation.GONE]),
-            disabled_s=sum(wrong[Expectation.DISABLED]),
-            longest_missing_s=max(wrong[Expectation.LISTED]),
-            longest_dead_s=max(wrong[Expectation.GONE]),
-            stale_s=stale_s,
-            failed_calls=self.call_results.count(False),
-            lost_publishes=sum(map(self.is_lost, self.published_at)),
-        )
+        pairs = [pair for consumer in self.listeners for pair in self.score_consumer(consumer, window)]
+        python_consumers = [consumer for consumer in self.consumers if consumer.sdk == PYTHON_SDK]
+        python_pairs = [pair for consumer in python_consumers for pair in self.score_consumer(consumer, window)]
+
+        score = summarize(pairs) | {f"python_{name}": value for name, value in summarize(python_pairs).items()}
+        score["stale_s"] = sum(self.stale_seconds(consumer, window) for consumer in self.listeners)
+        score["failed_calls"] = self.call_results.count(False)
+        score["lost_publishes"] = sum(map(self.is_lost, self.published_at))
+        if self.listed_after_return_s:
+            score["listed_after_return_s"] = max(self.listed_after_return_s)
+        return score
+
+    def score_consumer(self, consumer: Consumer, window: Period) -> list[PairScore]:
+        lists = {service: consumer.lists(service) for service in SERVICES}
+        pairs = []
+        for provider in self.providers:
+            pair = score_pair(provider.address, provider.history, lists[provider.service], window)
+            pairs.append(pair)
+            if wrong := [f"{name} {seconds:.1f}" for name, seconds in dataclasses.asdict(pair).items() if seconds > 0]:
+                print(f"{consumer.name} about {provider.application.name}: {', '.join(wrong)}")
+        return pairs
+
+    def stale_seconds(self, consumer: Consumer, window: Period) -> float:
+        stale = [
+            stale_periods(consumer.contents(data_id), published_at, NEW_CONTENT)
+            for data_id, published_at in self.published_at.items()
+        ]
+        return duration(itertools.chain(*stale), window)
 
     def is_lost(self, data_id: str) -> bool:
         def is_on_all_nodes() -> bool:
@@ -232,6 +299,6 @@ class Deployment:
             return True
 
 
-def spread(actions: list[Callable[[], object]]) -> list[Step]:
+def spread(actions: list[Callable[[], object]], duration_s: int) -> list[Step]:
     """Distributes actions evenly over the duration of the workload."""
-    return [(index * DURATION_S / len(actions), action) for index, action in enumerate(actions)]
+    return [(index * duration_s / len(actions), action) for index, action in enumerate(actions)]

@@ -1,7 +1,6 @@
 """Runs one scenario in the current network namespace, and writes its score. `main.py` starts this program."""
 
 import contextlib
-import dataclasses
 import json
 import sys
 import time
@@ -13,7 +12,7 @@ from applications import prepare_sdks, start_process
 from deployment import Deployment, Step
 from network import Network
 from scoring import Score
-from servers import FAULTS, Servers
+from servers import ENDING_FAULTS, FAULTS, Servers
 from testkit import Process, check
 
 SCORE_FILE = "score.json"
@@ -22,9 +21,6 @@ WARM_UP_S = 20
 FAULT_START_S = 10
 # A step that starts later than this would measure the machine instead of the server.
 LATENESS_MAX_S = 5
-# A run ends when everything has been correct for `STABLE_S`. Nacos can take three minutes to get there.
-STABLE_S = 30
-CONVERGENCE_TIMEOUT_S = 210
 
 
 @dataclass
@@ -36,6 +32,10 @@ class Run:
     server: str
     start: str | None
     setup: str | None
+    duration_s: int
+    # The run ends when everything has been correct for this long, or after the timeout.
+    stable_s: int
+    timeout_s: int
 
 
 def measure(run: Run, cleanup: contextlib.ExitStack) -> Score:
@@ -54,16 +54,19 @@ def measure(run: Run, cleanup: contextlib.ExitStack) -> Score:
         cleanup.callback(processes[sdk.name].kill_family)
     deployment = Deployment(servers, processes)
     deployment.prepare()
+    steps = [*deployment.plan(run.seed, run.duration_s), (FAULT_START_S, lambda: FAULTS[run.scenario](servers))]
+    if run.scenario in ENDING_FAULTS:
+        steps.append((FAULT_START_S, deployment.kill_returning_providers))
     time.sleep(WARM_UP_S)
 
     start = time.monotonic()
     busy_before, total_before = cpu_ticks()
-    execute_steps([*deployment.plan(run.seed), (FAULT_START_S, lambda: FAULTS[run.scenario](servers))])
+    execute_steps(steps)
     busy, total = cpu_ticks()
-    wait_for_convergence(deployment)
+    wait_for_convergence(deployment, run.stable_s, run.timeout_s)
 
     score = deployment.score((start, time.monotonic()))
-    score.cpu_percent = 100 * (busy - busy_before) / (total - total_before)
+    score["cpu_percent"] = 100 * (busy - busy_before) / (total - total_before)
     return score
 
 
@@ -80,10 +83,10 @@ def execute_steps(steps: list[Step]) -> None:
         step.result()
 
 
-def wait_for_convergence(deployment: Deployment) -> None:
+def wait_for_convergence(deployment: Deployment, stable_s: int, timeout_s: int) -> None:
     last_wrong = time.monotonic()
-    deadline = last_wrong + CONVERGENCE_TIMEOUT_S
-    while time.monotonic() < min(deadline, last_wrong + STABLE_S):
+    deadline = last_wrong + timeout_s
+    while time.monotonic() < min(deadline, last_wrong + stable_s):
         time.sleep(3)
         if not deployment.has_converged():
             last_wrong = time.monotonic()
@@ -100,7 +103,7 @@ def main() -> None:
     run = Run(**json.loads(sys.argv[1]))
     with contextlib.ExitStack() as cleanup:
         score = measure(run, cleanup)
-    Path(run.folder, SCORE_FILE).write_text(json.dumps(dataclasses.asdict(score)))
+    Path(run.folder, SCORE_FILE).write_text(json.dumps(score))
 
 
 if __name__ == "__main__":

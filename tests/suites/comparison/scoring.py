@@ -1,6 +1,7 @@
 """Compares what applications saw with what was true."""
 
 import enum
+import itertools
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -28,26 +29,42 @@ class Expectation(enum.Enum):
 
 
 @dataclass
-class Score:
-    """The result of a run. Seconds are summed over pairs of a consumer and a provider, or over listeners."""
+class PairScore:
+    """For how many seconds the lists of one consumer were wrong about one provider."""
 
-    missing_s: float = 0
-    dead_s: float = 0
-    disabled_s: float = 0
-    # The seconds of the worst pair.
-    longest_missing_s: float = 0
-    longest_dead_s: float = 0
-    stale_s: float = 0
-    failed_calls: int = 0
-    lost_publishes: int = 0
-    # The share of the machine's CPU time that was in use, in percent.
-    cpu_percent: float = 0
+    # The provider was running, but the consumer had not yet learned of it.
+    never_listed_s: float
+    # The provider was running, and the consumer had it and then lost it.
+    removed_s: float
+    dead_s: float
+    disabled_s: float
+
+
+# The figures of a run by name. One that does not apply to the scenario is absent.
+Score = dict[str, float]
+
+
+def summarize(pairs: list[PairScore]) -> Score:
+    """The sums over all pairs, and the seconds of the worst pair."""
+    missing = [pair.never_listed_s + pair.removed_s for pair in pairs]
+    return {
+        "never_listed_s": sum(pair.never_listed_s for pair in pairs),
+        "removed_s": sum(pair.removed_s for pair in pairs),
+        "dead_s": sum(pair.dead_s for pair in pairs),
+        "disabled_s": sum(pair.disabled_s for pair in pairs),
+        "longest_missing_s": max(missing),
+        "longest_never_listed_s": max(pair.never_listed_s for pair in pairs),
+        "longest_removed_s": max(pair.removed_s for pair in pairs),
+        "longest_dead_s": max(pair.dead_s for pair in pairs),
+    }
 
 
 def periods(timeline: Timeline[T], matches: Callable[[T], bool]) -> list[Period]:
-    """The periods in which the value matched. The last value lasts forever."""
-    ends = [start for start, _ in timeline[1:]] + [math.inf]
-    return [(start, end) for (start, value), end in zip(timeline, ends) if matches(value)]
+    """The uninterrupted periods in which the value matched. The last value lasts forever."""
+    runs = itertools.groupby(timeline, lambda change: matches(change[1]))
+    changes = [(next(run)[0], has_matched) for has_matched, run in runs]
+    ends = [start for start, _ in changes[1:]] + [math.inf]
+    return [(start, end) for (start, has_matched), end in zip(changes, ends) if has_matched]
 
 
 def duration(parts: Iterable[Period], window: Period) -> float:
@@ -60,15 +77,24 @@ def duration(parts: Iterable[Period], window: Period) -> float:
     return total
 
 
-def wrong_seconds(
-    address: str, history: Timeline[Expectation], expected: Expectation, lists: Timeline[set[str]], window: Period
-) -> float:
-    """For how long the lists of one consumer contradicted this expectation for one provider."""
-    must_be_listed = expected is Expectation.LISTED
-    wrong = periods(lists, lambda addresses: (address in addresses) != must_be_listed)
-    return sum(
-        duration(wrong, (max(start + PROPAGATION_S, window[0]), min(end, window[1])))
-        for start, end in periods(history, lambda expectation: expectation is expected)
+def score_pair(address: str, history: Timeline[Expectation], lists: Timeline[set[str]], window: Period) -> PairScore:
+    """Compares the lists of one consumer with the history of one provider."""
+    present = periods(lists, lambda addresses: address in addresses)
+    absent = periods([(0, set()), *lists], lambda addresses: address not in addresses)
+
+    def expecting(expected: Expectation) -> list[Period]:
+        return periods(history, lambda expectation: expectation is expected)
+
+    def seconds(wrong: Iterable[Period], expected: Period) -> float:
+        start, end = expected
+        return duration(wrong, (max(start + PROPAGATION_S, window[0]), min(end, window[1])))
+
+    lives = expecting(Expectation.LISTED)
+    return PairScore(
+        never_listed_s=sum(seconds((gap for gap in absent if gap[0] < life[0]), life) for life in lives),
+        removed_s=sum(seconds((gap for gap in absent if gap[0] >= life[0]), life) for life in lives),
+        dead_s=sum(seconds(present, period) for period in expecting(Expectation.GONE)),
+        disabled_s=sum(seconds(present, period) for period in expecting(Expectation.DISABLED)),
     )
 
 

@@ -1,7 +1,9 @@
 """The nodes under test, and the faults that they suffer."""
 
+import json
 import os
 import signal
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -27,6 +29,7 @@ class Servers:
             number: Node(binary, folder / f"node{number}", number, HOST, http_port(number)) for number in network.nodes
         }
         self.processes: dict[int, Process] = {}
+        self.affected_has_ended = threading.Event()
         for node in self.nodes.values():
             node.settings |= CLUSTER_TOKEN | {"RNACOS_SDK_HOST": "0.0.0.0"}
             if len(self.nodes) > 1:
@@ -64,6 +67,15 @@ class Servers:
 
     def stop(self, number: int) -> None:
         self.processes[number].stop(STOP_TIMEOUT_S)
+        if number == AFFECTED:
+            self.affected_has_ended.set()
+
+    def lists(self, service: str, address: str) -> bool:
+        """Whether any node lists this address in a service. A node that is down or not ready lists nothing."""
+        fields = {"serviceName": service}
+        responses = (node.exchange("GET", "/v1/ns/instance/list", fields, timeout=3) for node in self.nodes.values())
+        lists = (json.loads(response.text)["hosts"] for response in responses if response.status == 200)
+        return any(host["ip"] == address for hosts in lists for host in hosts)
 
     def kill_all(self) -> None:
         for process in self.processes.values():
@@ -80,6 +92,7 @@ def rolling_restart(servers: Servers) -> None:
 
 def crash(servers: Servers) -> None:
     servers.processes[AFFECTED].kill()
+    servers.affected_has_ended.set()
     time.sleep(60)
     servers.start(AFFECTED)
 
@@ -110,3 +123,5 @@ FAULTS: dict[str, Callable[[Servers], None]] = {
     "all": restart_all,
     "single": restart_all,
 }
+# The scenarios in which the process of the affected node ends.
+ENDING_FAULTS = ("rolling", "crash", "all", "single")
