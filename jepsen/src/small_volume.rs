@@ -2,7 +2,7 @@
 //! snapshots.
 //!
 //! Configs are written to a single node until it rejects writes. The node is restarted while the volume is full, then
-//! configs are deleted, and it must accept writes again. Meanwhile another node joins, which needs a snapshot that may
+//! configs and their history are deleted, and it must accept writes again. Meanwhile another node joins, which needs a snapshot that may
 //! not fit on the full volume. No process may crash, fail to start, or lose acknowledged writes.
 
 use std::path::Path;
@@ -45,6 +45,9 @@ pub async fn run(
         };
         let mut nodes = Cluster::new(NodeSpec::cluster(server, 2, &directory)?).nodes;
         nodes[0].spec.data = volume.path().join("db");
+        // Disable console authentication, because the test deletes the history through the console API.
+        let open = ("RNACOS_ENABLE_CONSOLE_AUTH".to_owned(), "false".to_owned());
+        nodes[0].spec.extra.push(open);
         let filled = fill_and_empty_volume(&mut nodes, &volume, rounds).await;
         // The processes must exit first, since a volume in use cannot be unmounted.
         for node in &mut nodes {
@@ -101,6 +104,7 @@ async fn fill_and_empty_volume(
                 "round {round}, delete {number} of {count}: {removed:?}"
             );
         }
+        delete_history(&mut client, round, count).await?;
         wait_until_writable(&mut client, round).await?;
         wait_for_stable_free_space(volume).await?;
         anyhow::ensure!(
@@ -110,8 +114,7 @@ async fn fill_and_empty_volume(
         );
         fitted.push(count);
     }
-    // The server drops config history only to free space for writes. If a snapshot does not fit, the node must report
-    // this, and continue once the volume has grown.
+    // If a snapshot does not fit, the node must report this, and continue once the volume has grown.
     if nodes[0].output().contains("failed to write snapshot; will retry") {
         let output = nodes[0].output();
         anyhow::ensure!(
@@ -170,6 +173,24 @@ async fn check_written_configs(client: &mut Client, round: usize, count: usize) 
             sleep(Duration::from_millis(100)).await;
         }
     }
+    Ok(())
+}
+
+/// Checks that the full volume has cost no history, and then deletes it as an operator would.
+async fn delete_history(client: &mut Client, round: usize, count: usize) -> anyhow::Result<()> {
+    for number in [0, count - 1] {
+        let entries = client.history_count(&data_id(number)).await;
+        anyhow::ensure!(
+            entries == Outcome::Done(2),
+            "round {round}: the history of config {number} is incomplete: {entries:?}"
+        );
+    }
+    let target = format!("/nacos/v3/console/rnacos/configs/history?beforeMs={}", i64::MAX);
+    let trimmed = client.call("DELETE", &target).await;
+    anyhow::ensure!(
+        matches!(&trimmed, Outcome::Done(reply) if reply.status == 200),
+        "round {round}: failed to delete the history: {trimmed:?}"
+    );
     Ok(())
 }
 

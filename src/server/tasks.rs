@@ -10,5 +10,4 @@ pub(super) mod log_compaction;
 pub(super) mod naming_cleanup;
 pub(super) mod offline_expiry;
 pub(super) mod quarantine;
-pub(super) mod reclaim_space;
 pub(super) mod retention;

@@ -14,6 +14,7 @@ mod directory;
 mod directory_diff;
 mod doc_examples;
 mod failover;
+mod full_disk;
 mod gray;
 mod import_checks;
 mod instances;

@@ -17,6 +17,7 @@ mod release_wait;
 mod rollback;
 mod syntax;
 pub(crate) mod text_file;
+mod trim_history;
 mod undo;
 mod write;
 
@@ -115,6 +116,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             context.wait_seconds = command.wait;
             promote(context, command).await
         }
+        ConfigCommand::TrimHistory(command) if command.dry_run => {
+            trim_history::run(read_only(&command.server).await?, command).await
+        }
+        ConfigCommand::TrimHistory(command) => trim_history::run(open(&command.server).await?, command).await,
         ConfigCommand::Undo(command) => undo::undo(open(&command.server).await?, command).await,
         ConfigCommand::Edit {
             name,

@@ -69,9 +69,7 @@ pub use digest_history::{CHECKPOINT_INTERVAL, DigestAtIndex};
 pub use event::Event;
 pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
-pub use reader::{
-    AuditRows, ConfigReceivers, HistoryTrimEstimate, OverrideInfo, ReadError, Reader, Receiver,
-};
+pub use reader::{AuditRows, ConfigReceivers, HistoryTrimPlan, OverrideInfo, ReadError, Reader, Receiver};
 pub use row_codec::{RowError, STATE_REPAIR_LAYOUT};
 
 use crate::model::NamespaceId;

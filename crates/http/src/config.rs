@@ -9,6 +9,7 @@ mod change_json;
 mod client_metrics;
 mod gray;
 mod history;
+mod history_trim;
 mod history_v3;
 mod import_export;
 mod inheritance;
@@ -39,6 +40,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     client_metrics::ROUTE_TABLE,
     gray::ROUTE_TABLE,
     history::ROUTE_TABLE,
+    history_trim::ROUTE_TABLE,
     history_v3::ROUTE_TABLE,
     inheritance::ROUTE_TABLE,
     listener::ROUTE_TABLE,

@@ -7,6 +7,7 @@ pub mod find;
 pub mod gray_releases;
 pub mod gray_steps;
 mod history;
+mod history_trim;
 pub mod import_export;
 mod inheritance;
 mod injected_bugs;
@@ -29,6 +30,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use self::history::ConfigHistoryReader;
+pub use self::history_trim::HistoryTrimmer;
 pub use self::inheritance::ConfigInheritanceReports;
 pub use self::listeners::ConfigListenerReports;
 use self::publish_request::to_request_error;
@@ -69,6 +71,8 @@ const CHANGE_MESSAGE_LENGTH_MAX: usize = 1_024;
 pub struct Configs {
     /// The version history of the configs.
     pub history: ConfigHistoryReader,
+    /// Deletes old history.
+    pub history_trimmer: HistoryTrimmer,
     /// What namespaces inherit, and who receives a config.
     pub inheritance: ConfigInheritanceReports,
     /// Listener queries for operators.
@@ -103,6 +107,10 @@ impl Configs {
         Configs {
             comparisons: environments::ComparisonCache::default(),
             history: ConfigHistoryReader {
+                state: Arc::clone(&shared.state),
+            },
+            history_trimmer: HistoryTrimmer {
+                log: shared.log.clone(),
                 state: Arc::clone(&shared.state),
             },
             inheritance: ConfigInheritanceReports {

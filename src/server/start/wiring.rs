@@ -15,7 +15,7 @@ use crate::server::membership::feature_level::ServiceTasks;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
-use crate::server::tasks::{backups, clock_watch, local_commands, offline_expiry, reclaim_space};
+use crate::server::tasks::{backups, clock_watch, local_commands, offline_expiry};
 use crate::service::access::Access;
 use crate::service::access::account_lookups;
 use crate::service::access::external_accounts::{ExternalAuthenticator, restore_enabled_accounts};
@@ -398,11 +398,6 @@ pub(crate) async fn start_service_tasks(
     let cluster = &services.cluster;
     let handle = from.handle;
     let reader = from.reader;
-    tasks.spawn(reclaim_space::run(
-        Arc::clone(cluster),
-        handle.clone(),
-        Arc::clone(reader),
-    ));
     let (due, is_repair_due) = watch::channel(false);
     stopping.spawn_until_shutdown(repair::watch_for_corruption(
         Arc::clone(cluster),

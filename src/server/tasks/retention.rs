@@ -13,7 +13,7 @@ use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::injected_bugs::{self, ServerBug};
-use domain::state::{Command, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
+use domain::state::{Command, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
@@ -120,7 +120,12 @@ impl RetentionTask {
         } else {
             run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
         };
-        let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
+        let rows = remove_in_batches(&self.handle, |rows_max| Command::TrimHistory {
+            before_ms,
+            rows_max,
+            retained,
+        })
+        .await?;
         if rows > 0 {
             tracing::info!(rows, "removed expired config history entries");
         }
@@ -136,7 +141,7 @@ impl RetentionTask {
             return Ok(());
         };
         let before_ms = expired_ms.min(oldest_ms.saturating_add(i64::from(days_max) * DAY_MS));
-        let rows = remove_in_batches(&self.handle, u64::MAX, |rows_max| Command::TrimAudit {
+        let rows = remove_in_batches(&self.handle, |rows_max| Command::TrimAudit {
             before_ms,
             rows_max,
         })
@@ -154,38 +159,18 @@ fn read_retention_days(file: &Path) -> Result<u32, storage::StorageError> {
         .unwrap_or(AUDIT_DAYS_DEFAULT))
 }
 
-/// Removes at most `rows_max` of the oldest history rows from before `before_ms`. Returns their number.
-pub(crate) async fn remove_history(
-    handle: &Handle,
-    before_ms: i64,
-    rows_max: u64,
-    retained: Option<HistoryRetentionBoundary>,
-) -> anyhow::Result<u64> {
-    remove_in_batches(handle, rows_max, |rows_max| Command::TrimHistory {
-        before_ms,
-        rows_max,
-        retained,
-    })
-    .await
-}
-
-/// Removes at most `rows_max` rows. `portion` builds the command for one batch. Returns the number removed.
-async fn remove_in_batches(
-    handle: &Handle,
-    rows_max: u64,
-    portion: impl Fn(u32) -> Command,
-) -> anyhow::Result<u64> {
+/// `portion` builds the command for one batch of rows. Returns the number removed.
+async fn remove_in_batches(handle: &Handle, portion: impl Fn(u32) -> Command) -> anyhow::Result<u64> {
     let mut removed = 0;
     loop {
-        let left = u32::try_from(rows_max - removed).unwrap_or(u32::MAX);
         let outcome = handle
-            .propose(portion(left.min(TRIM_ROWS_MAX)), clock::now() + TRIM_TIMEOUT)
+            .propose(portion(TRIM_ROWS_MAX), clock::now() + TRIM_TIMEOUT)
             .await?;
         let Outcome::HistoryTrimmed { rows, more } = outcome else {
             anyhow::bail!("unexpected state machine outcome: {outcome:?}");
         };
         removed += u64::from(rows);
-        if !more || removed >= rows_max {
+        if !more {
             return Ok(removed);
         }
     }

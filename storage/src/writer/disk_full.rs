@@ -163,8 +163,8 @@ fn log_disk_space_level(folder: &Path, space: &SpaceMonitor) {
             %folder,
             free_bytes,
             needed_bytes,
-            "the data volume is nearly full: writes are rejected, reads and deletes still work; delete unused \
-             configs, remove other files from the volume, or expand it"
+            "the data volume is nearly full: writes are rejected, reads and deletes still work; remove other \
+             files from the volume, expand it, or run `rnacos config trim-history`"
         ),
         DiskSpaceLevel::Critical => tracing::error!(
             %folder,

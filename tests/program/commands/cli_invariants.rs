@@ -86,6 +86,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config rm nosuch", "nosuch"),
     ("config compare nosuch public", "nosuch"),
     ("config history nosuch --must-exist", "nosuch"),
+    ("config trim-history --older-than 7d --yes", "no history entry"),
     ("config rollback nosuch 1", "version 1 not found"),
     ("config promote nosuch public --yes", "nosuch"),
     ("config undo --release 999", "no change"),

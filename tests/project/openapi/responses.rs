@@ -236,6 +236,7 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
     api.call("getProposalContents", &id).await;
     api.call("planRollback", CONFIG_KEY_QUERY).await;
     api.call("planAdminRollback", CONFIG_KEY_QUERY).await;
+    api.call("trimConfigHistory", "beforeMs=0&dryRun=true").await;
     api.call("listConfigRevisions", "").await;
     let pushed = json!({"changes": [{"groupName": "g", "dataId": "a"}]});
     api.call_with_body("findPushConflicts", "", pushed).await;

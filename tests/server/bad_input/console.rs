@@ -40,6 +40,12 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         invalid_service_name_cases(""),
     );
     row("DELETE", "/v3/console/rnacos/services/kept", Vec::new());
+    let trims = vec![
+        missing_param_case("beforeMs"),
+        unparsable_value_case("beforeMs=yesterday", "long"),
+        unparsable_value_case("beforeMs=0&dryRun=perhaps", "boolean"),
+    ];
+    row("DELETE", "/v3/console/rnacos/configs/history", trims);
     row("GET", "/v3/console/rnacos/limits", Vec::new());
     let limits = vec![
         case("requests=1", 400, "requires an address or a user"),

@@ -362,8 +362,10 @@ export const server: Record<string, string> = {
   'node {} cannot become the leader now': '节点 {1} 目前不能成为领导者',
   'no leader is known: nothing was written, try again': '没有已知的领导者：未写入任何内容，请重试',
   'the cluster is overloaded: nothing was written, try again later': '集群过载：未写入任何内容，请稍后重试',
-  'disk space is low: nothing was written; free space on the data volume':
-    '磁盘空间不足：未写入任何内容，请释放数据卷的空间',
+  'disk space is low: nothing was written; free space on the data volume, or delete old config history with `rnacos config trim-history --older-than 7d`':
+    '磁盘空间不足：未写入任何内容。请释放数据卷的空间，或用 `rnacos config trim-history --older-than 7d` 删除较早的配置历史',
+  'the data volume is too full to delete history: remove other files from the volume, or expand it':
+    '数据卷已满，无法删除历史：请删除卷上的其他文件，或扩容数据卷',
   'the write exceeds the size limit': '写入内容超过大小限制',
   'the node is stopping: nothing was written, try another node': '节点正在停止：未写入任何内容，请使用其他节点',
   'the raft log of this node has failed ({}): writes are rejected': '此节点的日志发生故障（{1}）：不接受写入',

@@ -249,6 +249,10 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
+    /// Delete the old history of all configs, to free disk space.
+    ///
+    /// The deleted versions cannot be restored. That includes the only copy of a deleted config.
+    TrimHistory(TrimHistoryCommand),
     /// List the listeners of a config, and whether they have the latest version.
     Listeners {
         #[command(flatten)]
@@ -315,6 +319,21 @@ pub(crate) enum ConfigCommand {
     },
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct TrimHistoryCommand {
+    /// Delete the entries that are older than this, for example 7d or 6h; 0s deletes all.
+    #[arg(long, value_name = "AGE", value_parser = super::time::parse_age)]
+    pub(crate) older_than: std::time::Duration,
+    /// Show how much would be deleted, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) server: ConnectionArgs,
+}
+
 impl ConfigCommand {
     /// Whether this is `config diff DIR`.
     pub(crate) fn compares_directory(&self) -> bool {
@@ -342,6 +361,7 @@ impl ConfigCommand {
             Self::Promote(command) => vec![&command.from, &command.to],
             Self::Pull { options, .. } | Self::Push { options, .. } => options.namespace.id.iter().collect(),
             Self::Gray(_)
+            | Self::TrimHistory(_)
             | Self::Approve { .. }
             | Self::Reject { .. }
             | Self::Withdraw { .. }

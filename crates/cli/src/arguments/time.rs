@@ -1,6 +1,8 @@
-//! Parsing of timestamps on the command line.
+//! Parsing of timestamps and ages on the command line.
 
-use jiff::Timestamp;
+use std::time::Duration;
+
+use jiff::{Span, SpanRelativeTo, Timestamp};
 
 /// Parses a time such as `2027-01-01T02:00+08:00` or `2027-01-01T02:00:30Z` into Unix time in milliseconds.
 pub(super) fn parse_time(text: &str) -> Result<i64, String> {
@@ -11,6 +13,14 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
         return Err("expected a time after 1969".to_owned());
     }
     Ok(time.as_millisecond())
+}
+
+/// Parses an age such as `7d`, `6h` or `0s`.
+pub(super) fn parse_age(text: &str) -> Result<Duration, String> {
+    text.parse::<Span>()
+        .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()))
+        .and_then(Duration::try_from)
+        .map_err(|error| format!("expected an age such as 7d, 6h or 0s: {error}"))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ mod trim;
 pub use audit::AuditRows;
 pub use inheritance::{ConfigReceivers, Receiver};
 pub use naming::OverrideInfo;
-pub use trim::HistoryTrimEstimate;
+pub use trim::HistoryTrimPlan;
 
 use std::collections::HashMap;
 use std::fmt;

@@ -622,6 +622,23 @@ pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
     Ok(read_history_id_and_day(row)?.day)
 }
 
+/// When a history row was written.
+pub(super) struct HistoryStamp {
+    pub(super) id: u64,
+    /// The time of the change. For an imported row, it is earlier than `day`.
+    pub(super) at_ms: i64,
+    pub(super) day: u64,
+}
+
+pub(super) fn read_history_stamp(row: Bytes) -> Result<HistoryStamp, RowError> {
+    let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;
+    Ok(HistoryStamp {
+        id: row.nid,
+        at_ms: row.at_ms,
+        day: row.day,
+    })
+}
+
 /// Reads the ID and day of a history row.
 pub(super) fn read_history_id_and_day(row: Bytes) -> Result<super::HistoryRetentionBoundary, RowError> {
     let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;

@@ -33,7 +33,9 @@ pub enum ProposeError {
     #[error("the cluster is overloaded: nothing was written, try again later")]
     Overloaded,
     /// Disk space is low. Nothing was written.
-    #[error("disk space is low: nothing was written; free space on the data volume")]
+    #[error(
+        "disk space is low: nothing was written; free space on the data volume, or delete old config history with `rnacos config trim-history --older-than 7d`"
+    )]
     LowOnSpace,
     /// The command exceeds the maximum entry size. Nothing was written.
     #[error("the write exceeds the size limit")]

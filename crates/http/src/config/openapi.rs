@@ -8,6 +8,7 @@ use crate::openapi::{
     CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters,
     v3_json,
 };
+use domain::api::configs::HistoryTrimJson;
 use domain::api::promotion::{PromotionPlan, PromotionRequest};
 use domain::api::proposals::SavedProposalJson;
 use domain::config::push::{AdoptionRequest, ConflictRequest, PushConflict, RevisionList};
@@ -75,6 +76,12 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Like `planRollback`, in the admin API.
     Get "/v3/admin/rnacos/releases/rollback" planAdminRollback [CONFIG_KEY_PARAMETERS, ROLLBACK_PARAMETERS] => v3_json::<RollbackPlan>();
+
+    /// Deletes the old history of all configs. This also works while disk space is low.
+    Delete "/v3/console/rnacos/configs/history" trimConfigHistory {
+        Required "beforeMs": i64, "Entries from before this Unix time in milliseconds are deleted.";
+        Optional "dryRun": bool, "Only counts the entries.";
+    } => v3_json::<HistoryTrimJson>();
 
     /// Plans the promotion or cloning of configs, and writes nothing. `createRelease` publishes the planned changes.
     Post "/v3/console/rnacos/configs/promotion" planPromotion (PromotionRequest) => v3_json::<PromotionPlan>();

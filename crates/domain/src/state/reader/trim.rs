@@ -1,20 +1,37 @@
-//! Queries that the leader runs before it proposes a history trim. All of them may block for a long time.
+//! Queries that precede a history trim. All of them may block for a long time.
 
-use std::collections::BTreeMap;
-
-use storage::{Table, TablesView};
+use std::collections::HashSet;
 
 use super::{ReadError, Reader};
+use crate::api::configs::HistorySize;
 use crate::state::apply::{day_end_ms, epoch_day};
-use crate::state::{HistoryRetentionBoundary, row_codec};
+use crate::state::{Command, HistoryRetentionBoundary, TRIM_ROWS_MAX, row_codec};
 
-/// An estimate of the oldest history rows that a trim would remove.
+/// The history rows that an operator wants to delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HistoryTrimEstimate {
-    /// Number of selected history rows.
-    pub rows: u64,
-    /// End of the day on which the newest selected row was written, as Unix time in milliseconds.
-    pub before_ms: i64,
+pub struct HistoryTrimPlan {
+    /// The rows that the trim deletes.
+    pub selected: HistorySize,
+    /// All rows.
+    pub total: HistorySize,
+    /// ID of the first row that is kept.
+    first_kept_id: u64,
+    /// The last day of the index that the trim must visit.
+    last_day: u64,
+}
+
+impl HistoryTrimPlan {
+    /// The command that deletes the next batch of the selected rows.
+    pub fn command(&self) -> Command {
+        Command::TrimHistory {
+            before_ms: day_end_ms(self.last_day),
+            rows_max: TRIM_ROWS_MAX,
+            retained: Some(HistoryRetentionBoundary {
+                id: self.first_kept_id,
+                day: self.last_day,
+            }),
+        }
+    }
 }
 
 impl Reader {
@@ -68,58 +85,53 @@ impl Reader {
         self.check_not_reloading(first)
     }
 
-    /// Returns the oldest history rows that together occupy `bytes` in the tables; `None` if the entire history is
-    /// smaller.
+    /// Selects the history rows in write order, up to the first one whose time is not before `before_ms`.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn estimate_history_trim(&self, bytes: u64) -> Result<Option<HistoryTrimEstimate>, ReadError> {
+    pub fn plan_history_trim(&self, before_ms: i64) -> Result<HistoryTrimPlan, ReadError> {
         let tables = self.tables()?;
-        let mut days = BTreeMap::<u64, (u64, u64)>::new();
-        for row in history_sizes(&tables) {
-            let (day, size) = row?;
-            let (rows, bytes) = days.entry(day).or_default();
-            *rows += 1;
-            *bytes += size;
-        }
-        let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
-        for table in (1..=u8::MAX)
-            .map(Table)
-            .filter(|table| *table != row_codec::HISTORY)
-        {
-            for row in tables.scan(table, &[]) {
-                all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
+        let mut total = HistorySize::default();
+        let mut first_recent_id = u64::MAX;
+        let mut next_id = 0;
+        for row in tables.scan(row_codec::HISTORY, &[]) {
+            let (key, value) = row?;
+            total.add_entry(key.len() + value.len());
+            let stamp = row_codec::read_history_stamp(value)?;
+            next_id = next_id.max(stamp.id + 1);
+            if stamp.at_ms >= before_ms {
+                first_recent_id = first_recent_id.min(stamp.id);
             }
         }
-        // The tables are compressed, so removing a history row frees less disk space than the row's size.
-        let shrunk = (all_bytes as f64 / self.stored_bytes().max(1) as f64).max(1.0);
-        let mut left = (bytes as f64 * shrunk) as u64;
-        let mut rows = 0;
-        for (day, (day_rows, day_bytes)) in days {
-            if day_bytes < left {
-                left -= day_bytes;
-                rows += day_rows;
-                continue;
-            }
-            for row in history_sizes(&tables) {
-                let (of_row, size) = row?;
-                if of_row == day && left > 0 {
-                    left = left.saturating_sub(size);
-                    rows += 1;
-                }
-            }
-            let before_ms = day_end_ms(day);
-            return self.check_not_reloading(Some(HistoryTrimEstimate { rows, before_ms }));
-        }
-        self.check_not_reloading(None)
-    }
-}
+        // A row that is written after this plan is never selected.
+        let first_kept_id = first_recent_id.min(next_id);
 
-/// Day and size of each history row.
-fn history_sizes(tables: &TablesView) -> impl Iterator<Item = Result<(u64, u64), ReadError>> {
-    tables.scan(row_codec::HISTORY, &[]).map(|row| {
-        let (key, value) = row?;
-        let size = (key.len() + value.len()) as u64;
-        Ok((row_codec::read_history_day(value)?, size))
-    })
+        let mut selected = HistorySize::default();
+        let mut configs = HashSet::new();
+        let mut last_day = 0;
+        for row in tables.scan(row_codec::HISTORY, &[]) {
+            let (key, value) = row?;
+            let bytes = key.len() + value.len();
+            let stamp = row_codec::read_history_stamp(value)?;
+            if stamp.id < first_kept_id {
+                selected.add_entry(bytes);
+                configs.insert(row_codec::read_history_config_key(&key)?);
+                last_day = last_day.max(stamp.day);
+            }
+        }
+
+        // An earlier trim may have indexed a config under a later day than that of its rows.
+        for day_row in tables.scan(row_codec::HISTORY_DAY_INDEX, &[]) {
+            let (day, config) = row_codec::read_history_day_key(&day_row?.0)?;
+            if configs.remove(&config) {
+                last_day = last_day.max(day);
+            }
+        }
+        self.check_not_reloading(HistoryTrimPlan {
+            selected,
+            total,
+            first_kept_id,
+            last_day,
+        })
+    }
 }

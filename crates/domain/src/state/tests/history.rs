@@ -353,22 +353,28 @@ fn history_trim_finds_rows_written_behind_cursor() {
 }
 
 #[test]
-fn history_trim_estimate_covers_only_requested_bytes() {
+fn planned_trim_deletes_exactly_the_older_rows_also_within_one_day() {
     let (mut node, mut log) = Node::with_session();
-    let mut rng = super::support::Random(7);
-    for day in 0..6 {
-        let text: String = (0..5_000).map(|_| format!("{:016x}", rng.next())).collect();
-        let _outcome = run_command(&mut node, &mut log, publish_command("d", &text, day * DAY_MS));
+    for (name, at_ms) in [("z", 1), ("a", 2), ("z", 3), ("a", 4), ("z", 5), ("m", 6)] {
+        let publish = publish_command(name, &at_ms.to_string(), DAY_MS + at_ms);
+        let _outcome = run_command(&mut node, &mut log, publish);
     }
-    node.state().sync().expect("synced");
-    // The first history row has no content of its own, and each later one has 80,000 bytes.
-    let oldest = node
-        .reader()
-        .estimate_history_trim(100_000)
-        .expect("reads")
-        .expect("enough");
-    assert_eq!((oldest.rows, oldest.before_ms), (3, 3 * DAY_MS));
-    assert_eq!(node.reader().estimate_history_trim(450_000).expect("reads"), None);
+
+    for (before_ms, selected, total) in [(3, 2, 6), (6, 3, 4), (6, 0, 1)] {
+        let plan = node
+            .reader()
+            .plan_history_trim(DAY_MS + before_ms)
+            .expect("reads");
+        assert_eq!((plan.selected.entries, plan.total.entries), (selected, total));
+        let trimmed = run_command(&mut node, &mut log, plan.command());
+        let rows = u32::try_from(selected).expect("few rows");
+        assert_eq!(trimmed, Outcome::HistoryTrimmed { rows, more: false });
+    }
+
+    let plan = node.reader().plan_history_trim(i64::MAX).expect("reads");
+    let _outcome = run_command(&mut node, &mut log, publish_command("m", "later", DAY_MS + 7));
+    let trimmed = run_command(&mut node, &mut log, plan.command());
+    assert_eq!(trimmed, Outcome::HistoryTrimmed { rows: 1, more: false });
 }
 
 #[test]
