@@ -117,33 +117,61 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn locks_are_released_on_lease_expiry_or_disconnect() {
-    let node = TestServer::start(&[]).await;
+async fn closed_connection_ends_its_waits_but_not_its_locks() {
+    let node = TestServer::start_ready(&[]).await;
     let mut stays = node.client().await;
-    let plain = |what, lease| lock_request(what, "NACOS_LOCK", None, (lease, -1));
-    wait_until("there can be locks", async || {
-        stays.send_request(&plain("RELEASE", 0)).await.body["resultCode"] == 200
+    let mut goes = node.client().await;
+    let kinds = ["NACOS_LOCK", "REENTRANT", "NON_REENTRANT"];
+    let acquire = |kind| lock_request("ACQUIRE", kind, None, (1_800_000, -1));
+    for kind in kinds {
+        assert_eq!(
+            lock_result(&mut goes, &acquire(kind)).await,
+            lock_acquired_result(1)
+        );
+    }
+    let wait_for_other_lock = |owner| {
+        let mut request = lock_request("ACQUIRE", "REENTRANT", Some(owner), (1_800_000, 1_800_000));
+        request.instance.key = "k2".into();
+        request
+    };
+    let held = lock_result(&mut stays, &wait_for_other_lock("holder")).await;
+    assert_eq!(held, lock_acquired_result(1));
+    let first = lock_result(&mut goes, &wait_for_other_lock("first")).await;
+    assert_eq!(first["waitPosition"], 0);
+
+    drop(goes);
+    wait_until("the closed connection has left the queue", async || {
+        lock_result(&mut stays, &wait_for_other_lock("second")).await["waitPosition"] == 0
     })
     .await;
-    let mut goes = node.client().await;
-    // This lease outlasts the test's timeout, so only closing the connection can release the lock.
-    let long_lease = plain("ACQUIRE", 1_800_000);
-    assert_eq!(lock_result(&mut goes, &long_lease).await, lock_acquired_result(1));
+    for kind in kinds {
+        assert_eq!(
+            lock_result(&mut stays, &acquire(kind)).await["success"],
+            false,
+            "{kind}"
+        );
+    }
+
+    let mut reconnected = node.client().await;
+    let release = lock_request("RELEASE", "NACOS_LOCK", None, (0, -1));
+    assert_eq!(lock_result(&mut reconnected, &release).await["success"], true);
     assert_eq!(
-        lock_result(&mut stays, &plain("ACQUIRE", -1)).await["success"],
-        false
-    );
-    let mut other_lock = plain("ACQUIRE", -1);
-    other_lock.instance.key = "k2".into();
-    assert_eq!(
-        lock_result(&mut stays, &other_lock).await,
+        lock_result(&mut stays, &acquire("NACOS_LOCK")).await,
         lock_acquired_result(1)
     );
-    drop(goes);
-    wait_until("the lock is free", async || {
-        lock_result(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
-    })
-    .await;
+    node.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn locks_are_released_on_lease_expiry() {
+    let node = TestServer::start_ready(&[]).await;
+    let mut holder = node.client().await;
+    let plain = |what, lease| lock_request(what, "NACOS_LOCK", None, (lease, -1));
+    let mut other_lock = plain("ACQUIRE", -1);
+    other_lock.instance.key = "k2".into();
+    for request in [&other_lock, &plain("ACQUIRE", 700)] {
+        assert_eq!(lock_result(&mut holder, request).await, lock_acquired_result(1));
+    }
     let mut next = node.client().await;
     wait_until("the lease ends", async || {
         lock_result(&mut next, &plain("ACQUIRE", -1)).await["success"] != false

@@ -59,10 +59,8 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
         };
         let now = clock::now();
         let isolation_age = gateway.readiness.isolation_connection_age();
-        // A client whose lock belongs to its connection could not release the lock from another one.
-        let lock_owners = gateway.services().locks.owners_with_running_leases();
         let mut clients = gateway.connections.clients();
-        clients.retain(|client| !client.is_asked_to_move() && !lock_owners.contains(&*client.id));
+        clients.retain(|client| !client.is_asked_to_move());
         clients.retain(|client| match reason {
             Impairment::Isolated => isolation_age.is_some_and(|age| is_old_enough(&gateway, client, age)),
             Impairment::Lagging => {

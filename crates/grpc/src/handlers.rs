@@ -40,12 +40,6 @@ pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
     naming::on_client_connected(client, gateway);
 }
 
-/// Called when a client was asked to move to another node.
-pub(super) fn on_reconnect_requested(client: &Client) {
-    lock::keep_locks_after_close(client);
-    expect_move(client);
-}
-
 /// Keeps the client's instances listed if its connection closes soon.
 pub(super) fn expect_move(client: &Client) {
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {

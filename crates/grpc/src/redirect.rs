@@ -70,7 +70,7 @@ impl Client {
         self.move_request_end_ms
             .store(self.connection.age_ms() + MOVE_REQUEST_MS, Relaxed);
         self.move_requested.notify_waiters();
-        super::handlers::on_reconnect_requested(self);
+        super::handlers::expect_move(self);
         let sent = self.push_unacknowledged(|id| ConnectResetRequest {
             request_id: Some(id),
             server_ip: to.map(|to| to.ip.as_str().into()),

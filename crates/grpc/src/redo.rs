@@ -229,7 +229,7 @@ impl RetryTask {
                 if std::mem::take(&mut state.has_overflowed) {
                     // Some rejected requests could not be stored, so force a reconnect: the SDK then resends all its
                     // registrations and subscriptions.
-                    handlers::on_reconnect_requested(client);
+                    handlers::expect_move(client);
                     client.close();
                 }
                 return;

@@ -7,7 +7,7 @@
 //! clock is read only here and never while a command is applied. A lease is counted from the time at which it was
 //! applied, so it may end late but never early.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -113,33 +113,15 @@ impl Locks {
         }
     }
 
-    /// The owners of the held locks. Leases are timed by this node, because no expiry is applied without a leader.
-    pub fn owners_with_running_leases(&self) -> HashSet<Box<str>> {
-        let now = clock::now();
-        let table = self.applied.table.lock();
-        let owners = table.locks.values().filter_map(|tracked| {
-            let holder = tracked.lock.holder.as_ref()?;
-            let has_expired = tracked
-                .expired_leases_and_waits(now)
-                .any(|index| index == holder.renewed);
-            (!has_expired).then(|| holder.owner.clone())
-        });
-        owners.collect()
-    }
-
-    /// Cancels the pending lock requests of a closed connection, and releases its locks. A client that `was_asked_to_move`
-    /// is probably still working, so its locks remain until they expire. If the Raft write fails, everything does.
-    pub async fn release_connection(&self, connection: &str, was_asked_to_move: bool) {
-        let ends = self
-            .applied
-            .connection_leases_and_waits(connection, was_asked_to_move);
+    /// Removes a closed connection from the wait queues. Its locks stay held, because their holder may have reconnected.
+    pub async fn cancel_waits(&self, connection: &str) {
+        let ends = self.applied.connection_waits(connection);
         for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {
             if let Err(error) = self
                 .apply_edit(LockEdit::Expire(part.to_vec()), &Caller::default())
                 .await
             {
-                tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
-                     expire");
+                tracing::debug!(%error, "failed to cancel the lock waits of a disconnected client; they will expire");
             }
         }
     }
@@ -301,25 +283,16 @@ impl AppliedLocks {
         expired.take(count).collect()
     }
 
-    /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks
-    /// whose owner is identified only by the connection.
-    fn connection_leases_and_waits(&self, id: &str, keeps_leases: bool) -> Vec<(LockKey, u64)> {
+    /// The waits of a connection, each with the log index at which it began.
+    fn connection_waits(&self, id: &str) -> Vec<(LockKey, u64)> {
         let known = self.table.lock();
-        let mut ends = Vec::new();
+        let mut waits = Vec::new();
         for (key, tracked) in &known.locks {
-            let holder = tracked
-                .lock
-                .holder
-                .iter()
-                .filter(|holder| !keeps_leases && *holder.owner == *id);
             let waiters = tracked.lock.waiters.iter();
             let waiters = waiters.filter(|waiter| *waiter.connection == *id);
-            let steps = holder
-                .map(|holder| holder.renewed)
-                .chain(waiters.map(|waiter| waiter.since));
-            ends.extend(steps.map(|step| (key.clone(), step)));
+            waits.extend(waiters.map(|waiter| (key.clone(), waiter.since)));
         }
-        ends
+        waits
     }
 
     /// Number of locks that are held or waited for.

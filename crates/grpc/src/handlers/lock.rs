@@ -1,14 +1,12 @@
 //! Distributed locks over gRPC, as in Nacos 3.0 and 3.3.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use proto::nacos::Response;
 use proto::nacos::lock::{
     LockInstance, LockNotificationRequest, LockOperationRequest, LockOperationResponse, LockResult,
 };
 
-use crate::connection::Client;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::gateway::Gateway;
 use crate::push_permissions::ClientPermissions;
@@ -35,17 +33,12 @@ async fn handle_lock_operation<'a>(
 ) -> Result<LockOperationResponse<'a>, Failure> {
     let edit = parse_lock_operation(call, &request)?;
     let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::CancelWait { .. });
-    // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
-    let kept = call.client.get_or_init_extension(|| ConnectionLocks {
+    let waits = call.client.get_or_init_extension(|| ConnectionWaits {
         id: Arc::clone(&call.client.id),
         services: Arc::clone(call.services()),
         tasks: call.shutdown_signal().clone(),
-        was_asked_to_move: AtomicBool::new(false),
     });
-    kept.ok_or(Failure::unregistered())?;
-    if call.client.is_asked_to_move() {
-        keep_locks_after_close(&call.client);
-    }
+    waits.ok_or(Failure::unregistered())?;
     let response = call.services().locks.apply_edit(edit, &call.caller()).await?;
     let lock_result = to_lock_result(response);
     Ok(LockOperationResponse {
@@ -152,29 +145,19 @@ fn invalid_parameter_error(message: String) -> Failure {
     Failure::Response { code: 0, message }
 }
 
-/// State of a connection that has used locks.
-struct ConnectionLocks {
+/// Cancels the waits of a connection when it closes, because it can no longer be notified of a free lock.
+struct ConnectionWaits {
     id: Arc<str>,
     services: Arc<Services>,
     tasks: Shutdown,
-    was_asked_to_move: AtomicBool,
 }
 
-/// Lets the locks of a client that is asked to move last until their leases end.
-pub(super) fn keep_locks_after_close(client: &Client) {
-    if let Some(locks) = client.find_extension::<ConnectionLocks>() {
-        locks.was_asked_to_move.store(true, Relaxed);
-    }
-}
-
-impl Drop for ConnectionLocks {
+impl Drop for ConnectionWaits {
     fn drop(&mut self) {
         let id = Arc::clone(&self.id);
         let services = Arc::clone(&self.services);
-        let was_asked_to_move = *self.was_asked_to_move.get_mut();
-        self.tasks.spawn_until_shutdown(async move {
-            services.locks.release_connection(&id, was_asked_to_move).await
-        });
+        self.tasks
+            .spawn_until_shutdown(async move { services.locks.cancel_waits(&id).await });
     }
 }
 

@@ -345,14 +345,15 @@ def acquire(client, key, what, op="lock", within=15, **fields):
 
 
 def lock(run):
-    """Only one of two clients gets a lock. The other one gets it after a release or the end of the owner."""
+    """Only one of two clients gets a lock. The other one gets it after a release or the end of the lease."""
     (a, b), key = run.pair(), run.key()
     acquire(a, key, "a free lock")
     check(not b.call("lock", key), "two clients hold the lock")
     check(a.call("unlock", key), "the holder could not release the lock")
     acquire(b, key, "the released lock", within=5)
     b.call("leave", key)
-    acquire(a, key, "the lock after its holder disconnected", within=10)
+    check(not a.call("lock", key), "a disconnect has freed the lock")
+    acquire(a, key, "the lock after its lease of 20 s", within=30)
 
 
 def waiting(run):

@@ -19,7 +19,7 @@ public final class Locks {
         return take ? locks.lock(lock) : locks.unLock(lock);
     }
 
-    /** Closes the connection, which releases its locks. */
+    /** Closes the connection without releasing its locks. */
     public static void leave(String client) throws Exception {
         CLIENTS.remove(client).shutdown();
     }
