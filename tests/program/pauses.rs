@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use harness::frames::encode_reset;
 use serde_json::{Value, json};
+use support::http::{self, HttpResponse, build_zip};
 use support::process::{Node, rnacos_command, run_and_capture_output};
 use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 use tempfile::TempDir;
@@ -165,4 +166,52 @@ fn resumed_single_node_executes_the_write() {
     let response = publish_during_pause(&node, || {});
     assert!(response.contains(" 200 "), "{response}");
     node.stop();
+}
+
+const IMPORTED_CONFIGS: u64 = 2_000;
+
+fn count_configs(node: &Node) -> u64 {
+    let page = node.send_request(
+        "GET",
+        "/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=1",
+    );
+    page.json()["totalCount"].as_u64().expect("a count")
+}
+
+/// Imports a zip file through `node`, and runs `disturb` once the first configs are written.
+fn import_zip_with(node: &Node, disturb: impl FnOnce()) -> HttpResponse {
+    let files = (0..IMPORTED_CONFIGS).map(|number| (format!("g/{number}"), &b"x"[..]));
+    let zip = build_zip(&Vec::from_iter(files));
+    let request = http::request(
+        node.http_address(),
+        "POST",
+        "/nacos/v1/cs/configs?import=true&namespace=",
+    );
+    std::thread::scope(|scope| {
+        let import = scope.spawn(|| request.file(&zip).send_blocking());
+        wait_until_blocking("the import has begun", || count_configs(node) > 0);
+        disturb();
+        import.join().expect("a response")
+    })
+}
+
+#[test]
+fn import_continues_after_a_pause() {
+    let dir = TempDir::new().expect("a directory");
+    let nodes = start_cluster(&dir);
+    // The length of the pause is under test.
+    let pause = || nodes[2].suspend_during(|| std::thread::sleep(PAUSE));
+    let response = import_zip_with(&nodes[2], pause);
+    assert_eq!(response.data()["succCount"], IMPORTED_CONFIGS, "{response:?}");
+    nodes.into_iter().for_each(Node::stop);
+}
+
+#[test]
+fn import_that_loses_the_quorum_reports_no_success() {
+    let dir = TempDir::new().expect("a directory");
+    let nodes = start_cluster(&dir);
+    let response = import_zip_with(&nodes[2], || nodes[..2].iter().for_each(Node::kill));
+    assert_eq!(response.status, 503, "{response:?}");
+    assert_eq!(response.header("x-rnacos-reason"), Some("import-interrupted"));
+    assert!(response.body.contains("SKIP or OVERWRITE"), "{response:?}");
 }

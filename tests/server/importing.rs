@@ -158,7 +158,10 @@ async fn unreachable_registry_is_reported() {
     let reason = silent["report"]["brokenOff"].as_str().expect("a reason");
     assert!(reason.contains("no server answers at"), "{reason}");
     assert_eq!(silent["reason"], "remote-unreachable");
-    assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
+    assert_eq!(
+        (&silent["taken"], &silent["state"]),
+        (&json!(0), &json!("failed"))
+    );
     server.close().await;
 }
 
@@ -317,5 +320,52 @@ async fn repeated_import_does_not_restore_revoked_access() {
     }
     assert_eq!(count_revoked("").await, 5);
     assert_eq!(count_revoked("&ignoreBase=true").await, 0);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn imports_and_clones_that_cannot_write_report_no_success() {
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
+    server.wait_until_ready().await;
+    publish(&server, "dataId=a&group=g", "x").await;
+    let id = server
+        .get("/nacos/v1/cs/configs?show=all&dataId=a&group=g")
+        .await
+        .json()["id"]
+        .take();
+    server.close().await;
+
+    let free = storage::statvfs(dir.path())().expect("the volume").free_bytes;
+    let reserve = (2 * free).to_string();
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_DISK_RESERVE", &reserve)];
+    let server = TestServer::start_in_directory(dir, &settings).await;
+    wait_until("writes are rejected", async || {
+        let probe = server.post("/nacos/v1/cs/configs", "dataId=probe&group=g&content=x");
+        probe.await.body.contains("disk space is low")
+    })
+    .await;
+
+    let post = |path: &str| server.request("POST", &format!("/nacos{path}"));
+    let zip = support::http::build_zip(&[("g/b", &b"x"[..])]);
+    let cloned = json!([{"cfgId": id, "dataId": "b"}]);
+    let items = json!([{"item": "config", "namespace": "", "group": "g", "name": "b", "content": "x"}]);
+    let requests = [
+        post("/v3/console/rnacos/import").json(items),
+        post("/v1/cs/configs?import=true&namespace=").file(&zip),
+        post("/v3/admin/cs/config/import").file(&zip),
+        post("/v3/console/cs/config/import").file(&zip),
+        post("/v1/cs/configs?clone=true&tenant=").json(&cloned),
+        post("/v3/admin/cs/config/clone?namespaceId=public").json(&cloned),
+    ];
+    for (position, request) in requests.into_iter().enumerate() {
+        let response = request.await;
+        assert_eq!(response.status, 503, "{response:?}");
+        assert_eq!(response.header("x-rnacos-reason"), Some("import-interrupted"));
+        assert!(response.body.contains("disk space is low"), "{response:?}");
+        if position == 0 {
+            assert_eq!(response.json()["data"]["results"][0]["outcome"], "refused");
+        }
+    }
     server.close().await;
 }

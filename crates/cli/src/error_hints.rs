@@ -40,6 +40,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
             | Reason::NameTaken
             | Reason::ListenersDenied
             | Reason::EnvironmentKeys
+            | Reason::ImportInterrupted
             | Reason::NoLeader
             | Reason::RemoteUnreachable
             | Reason::RemoteLoginFailed

@@ -331,7 +331,7 @@ impl Import {
         let response = loop {
             match self
                 .client
-                .post_extension_json(IMPORT_API_PATH, &params, json.clone())
+                .post_import_items(IMPORT_API_PATH, &params, json.clone())
                 .await
             {
                 Ok(response) => break response,

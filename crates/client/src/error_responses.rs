@@ -55,7 +55,7 @@ pub(super) fn denial_reason(text: &str) -> Option<Reason> {
 }
 
 /// The cause of an error response.
-fn reason_of(response: &HttpResponse) -> Option<Reason> {
+pub(super) fn reason_of(response: &HttpResponse) -> Option<Reason> {
     match response.headers.get(REASON_HEADER) {
         Some(code) => Reason::from_code(code.to_str().ok()?),
         None if matches!(response.status.as_u16(), 401 | 403) => denial_reason(&response.body_text()),

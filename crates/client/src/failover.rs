@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use domain::model::{REASON_HEADER, Reason};
+use domain::model::Reason;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{Method, Request, Response, StatusCode};
 use serde::Deserialize;
@@ -350,8 +350,9 @@ fn is_temporary_failure(response: &HttpResponse) -> bool {
         StatusCode::SERVICE_UNAVAILABLE,
         StatusCode::GATEWAY_TIMEOUT,
     ];
-    let reason = response.headers.get(REASON_HEADER);
-    statuses.contains(&response.status) && reason.is_none_or(|code| code != Reason::FeatureLevel.code())
+    let reason = error_responses::reason_of(response);
+    statuses.contains(&response.status)
+        && !matches!(reason, Some(Reason::FeatureLevel | Reason::ImportInterrupted))
 }
 
 /// Whether a node has refused a write. The status alone does not tell: Envoy also answers 503 if the node has closed the

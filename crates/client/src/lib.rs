@@ -279,6 +279,29 @@ impl Client {
         self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
     }
 
+    /// Like [`Client::post_extension_json`], but also returns the results of an import that was interrupted.
+    ///
+    /// # Errors
+    /// The server does not have the route or rejects the request.
+    pub async fn post_import_items(
+        &mut self,
+        path: &str,
+        params: &[(&str, &str)],
+        items: impl Into<Bytes>,
+    ) -> Result<Value> {
+        let response = self
+            .transport
+            .request_with_body(path, params, "application/json", &items.into())
+            .await?;
+        if error_responses::reason_of(&response) == Some(Reason::ImportInterrupted)
+            && let Ok(mut body) = serde_json::from_slice::<Value>(&response.body)
+            && let Some(results) = body.get_mut("data")
+        {
+            return Ok(results.take());
+        }
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
+    }
+
     /// Uploads a file as the field `file` of a form.
     ///
     /// # Errors

@@ -122,6 +122,9 @@ pub enum Error {
     /// It is unknown whether the operation was executed. A retry may execute it twice.
     #[error("{0}")]
     Indeterminate(String),
+    /// A temporary error has stopped an import or a clone. The items that it has written remain.
+    #[error("{0}")]
+    ImportInterrupted(String),
     /// The caller does not have the required permission.
     #[error(transparent)]
     Denied(#[from] domain::access::AccessDenied),
@@ -181,6 +184,7 @@ impl Error {
             Error::Denied(denied) => denied.reason(),
             Error::Rejected { reason, .. } => Some(*reason),
             Error::NeedsApproval | Error::NeedsEmergencyRole => Some(Reason::ApprovalRequired),
+            Error::ImportInterrupted(_) => Some(Reason::ImportInterrupted),
             Error::FeatureLevel(_) => Some(Reason::FeatureLevel),
             Error::Ai {
                 refusal: AiRejection::ServerVersionExists | AiRejection::AgentVersionExists,
@@ -196,6 +200,11 @@ impl Error {
             self,
             Error::Unavailable(_) | Error::FeatureLevel(_) | Error::Overloaded(_)
         )
+    }
+
+    /// Returns whether the error is unrelated to what was written, and may not recur.
+    pub fn is_transient(&self) -> bool {
+        self.is_retryable() || matches!(self, Error::Indeterminate(_) | Error::Internal(_))
     }
 
     /// The error for a rejection that programs handle.

@@ -464,6 +464,7 @@ impl Call<'_> {
             },
             queue_time: self.queue_time,
             waiting_client: self.request.waiting_client.clone(),
+            is_importing: false,
             authorization: self.authorization.clone(),
         }
     }

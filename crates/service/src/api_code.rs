@@ -57,7 +57,10 @@ pub fn http_status(error: &Error) -> u16 {
         Error::Ai { refusal, .. } => ai_error_code(*refusal).0,
         Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Internal(_) => 500,
         Error::TooLarge(_) => 413,
-        Error::Unavailable(_) | Error::FeatureLevel(_) | Error::Overloaded(_) => 503,
+        Error::Unavailable(_)
+        | Error::FeatureLevel(_)
+        | Error::Overloaded(_)
+        | Error::ImportInterrupted(_) => 503,
         Error::Indeterminate(_) => 504,
     }
 }
@@ -152,6 +155,7 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         | Error::FeatureLevel(_)
         | Error::Overloaded(_)
         | Error::Indeterminate(_)
+        | Error::ImportInterrupted(_)
         | Error::Internal(_) => (30_000, "server error"),
     };
     let data = match error {
@@ -271,7 +275,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::Conflict(_) => (409, false),
         Error::Ai { refusal, .. } => (ai_error_code(*refusal).0.into(), false),
         Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Indeterminate(_) => (500, false),
-        Error::Overloaded(_) => (503, false),
+        Error::Overloaded(_) | Error::ImportInterrupted(_) => (503, false),
         Error::Unavailable(_) | Error::FeatureLevel(_) => (503, true),
         Error::Internal(_) => (500, true),
     };

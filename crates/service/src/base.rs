@@ -13,4 +13,5 @@ pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;
 pub mod replicated_log;
+pub(crate) mod retry;
 pub mod wall_clock;

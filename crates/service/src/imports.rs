@@ -16,7 +16,6 @@ mod source;
 mod synced_items;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use migration::item::{Item, ItemName, Namespace};
@@ -32,6 +31,7 @@ pub use self::source::ImportSource;
 use self::synced_items::Tracking;
 use super::access::{Access, ApiArea};
 use super::base::caller::Caller;
+use super::base::retry::retry_if_unwritten;
 use super::follow::{RegistryAddress, SyncDependencies};
 use domain::model::{NamespaceId, Reason, validate};
 use engine::cluster::BoxFuture;
@@ -40,11 +40,6 @@ use engine::settings::HealthChecks;
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;
-
-/// Maximum number of attempts of a step that has written nothing. This outlasts a leader election, which takes up to
-/// two seconds.
-const ATTEMPTS_MAX: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// What an import has done with a list of items.
 #[derive(Debug, Default)]
@@ -164,7 +159,7 @@ impl Importer {
     ///
     /// # Errors
     /// The sync bases cannot be read. Or applications must log in, and an administrator would have a publicly known
-    /// password. In both cases, none of the items is written.
+    /// password. Or the client may have given up. In all cases, none of the items is written.
     pub fn import<'a>(
         &'a self,
         items: Vec<Item>,
@@ -172,6 +167,10 @@ impl Importer {
     ) -> BoxFuture<'a, Result<ImportedBatch>> {
         Box::pin(async move {
             Box::pin(self.access.check_imported_administrators(&items, options)).await?;
+            let options = &ImportOptions {
+                caller: self.sync.configs.log.begin_import(&options.caller).await?,
+                ..options.clone()
+            };
             let tracking = retry_if_unwritten(|| self.track(&items, options)).await?;
             let mut done = self.import_all(items, tracking.as_ref(), options).await;
             if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run)
@@ -267,7 +266,7 @@ impl Importer {
             Err(error) if error.reason() == Some(Reason::NameTaken) => {
                 Ok(ai_entries::kept(error.to_string()))
             }
-            Err(error) if !is_transient(&error) => Ok(ItemImportResult {
+            Err(error) if !error.is_transient() => Ok(ItemImportResult {
                 reason: error.reason(),
                 ..ItemImportResult::new(Outcome::Refused, error.to_string())
             }),
@@ -361,24 +360,4 @@ impl Importer {
             }
         }
     }
-}
-
-/// Repeats a step while its error proves that it has written nothing. After an unknown outcome, a second attempt would
-/// report a written item as unchanged.
-async fn retry_if_unwritten<T, Step: Future<Output = Result<T>>>(step: impl Fn() -> Step) -> Result<T> {
-    let mut attempt = 1;
-    loop {
-        match Box::pin(step()).await {
-            Err(error) if error.is_retryable() && attempt < ATTEMPTS_MAX => {
-                tokio::time::sleep(RETRY_DELAY).await
-            }
-            done => return done,
-        }
-        attempt += 1;
-    }
-}
-
-/// True for transient errors, which are unrelated to the item and may not recur on retry.
-fn is_transient(error: &Error) -> bool {
-    error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
 }

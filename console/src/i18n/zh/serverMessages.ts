@@ -366,6 +366,8 @@ export const server: Record<string, string> = {
     '磁盘空间不足：未写入任何内容。请释放数据卷的空间，或用 `rnacos config trim-history --older-than 7d` 删除较早的配置历史',
   'the data volume is too full to delete history: remove other files from the volume, or expand it':
     '数据卷已满，无法删除历史：请删除卷上的其他文件，或扩容数据卷',
+  'stopped after writing {} configs; repeat the request with the policy SKIP or OVERWRITE: {}':
+    '写入 {1} 个配置后中断，请选择“跳过”或“覆盖”策略后重试：{2}',
   'the write exceeds the size limit': '写入内容超过大小限制',
   'the node is stopping: nothing was written, try another node': '节点正在停止：未写入任何内容，请使用其他节点',
   'the raft log of this node has failed ({}): writes are rejected': '此节点的日志发生故障（{1}）：不接受写入',

@@ -4,16 +4,20 @@ use std::io::{Cursor, Read};
 use std::sync::Arc;
 
 use client::Credentials;
+use http::StatusCode;
 use migration::batcher::ImportFilter;
 use migration::item::Item;
 use migration::live_server::SourceProduct;
 use migration::report::ImportResultsJson;
+use serde::Serialize;
 
 use super::registry_sync::parse_registry;
 use crate::handler_output::HandlerOutput;
+use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
 use domain::model::Reason;
 use engine::error::{Error, Result};
+use rnacos_service::api_code;
 use rnacos_service::imports::{ImportOptions, ImportSource};
 
 #[rustfmt::skip]
@@ -44,7 +48,8 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         since.map_err(|_| Error::Invalid("the parameter since must be a log index".to_owned()))?;
     let body = call.request.body.clone();
     let services = Arc::clone(call.services);
-    call.reply_async(async move {
+    let dialect = call.route.dialect;
+    Ok(HandlerOutput::deferred(async move {
         let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
         let items = items.map_err(|error| {
@@ -59,13 +64,25 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         }
         let done = services.migration.importer.import(items, &options).await?;
         let importer = &services.migration.importer;
-        Ok(ImportResultsJson {
+        let results = ImportResultsJson {
             results: done.results,
-            broken_off: done.interruption,
+            broken_off: done.interruption.clone(),
             met: importer.suppressed_warning_topics(),
             stores_base: true,
+        };
+        Ok(match done.interruption {
+            None => dialect.reply(results),
+            Some(cause) => interrupted_reply(cause, results),
         })
-    })
+    }))
+}
+
+/// An error response that still has the results, because they tell which items were written.
+fn interrupted_reply(cause: String, results: impl Serialize) -> Reply {
+    let error = Error::ImportInterrupted(cause);
+    let coded = api_code::to_v3_error(&error);
+    let reply = reply::with_result_code(StatusCode::SERVICE_UNAVAILABLE, coded.code, &coded.data, results);
+    reply::with_reason(reply, error.reason())
 }
 
 /// Lists the items of this cluster, for a comparison with the registry at the address `source`.

@@ -42,6 +42,8 @@ pub struct Caller {
     /// The client that waits for the response. Once it has given up, a cluster executes none of its writes, so work
     /// that continues after the response must clear this.
     pub waiting_client: Option<WaitingClient>,
+    /// Whether the writes belong to an import or a clone that has begun. A pause of this node then only delays them.
+    pub is_importing: bool,
     /// The access control data that authorized a write request; `None` for reads and for API areas that never
     /// require a login.
     pub authorization: Option<Authorization>,

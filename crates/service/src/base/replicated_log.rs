@@ -24,6 +24,12 @@ const RESUMED_MESSAGE: &str =
 const CLOSED_MESSAGE: &str = "the client has closed the connection, so the request was not processed";
 const NO_PONG_MESSAGE: &str = "the client did not respond in time, so the request was not processed";
 
+/// Time by which a write of an import may exceed the timeout, so that a pause does not make its outcome unknown.
+const IMPORT_PAUSE_MAX: Duration = Duration::from_secs(8);
+/// Maximum time for which a write of an import waits after a pause. Pauses may repeat indefinitely.
+const RESUMPTION_WAIT_MAX: Duration = Duration::from_secs(4);
+const RESUMPTION_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Writes to the replicated state, and orders local reads after writes.
 #[derive(Clone, Debug)]
 pub struct ReplicatedLog {
@@ -90,15 +96,49 @@ impl ReplicatedLog {
         Ok(outcome)
     }
 
+    /// Checks once that the client of an import or a clone has not given up. Returns the caller for its writes, which
+    /// fail for that reason only if the connection is closed.
+    pub(crate) async fn begin_import(&self, caller: &Caller) -> Result<Caller> {
+        if caller.waiting_client.is_some() && !caller.release_options.is_dry_run {
+            self.check_client_still_waits(caller, clock::now() + self.write_timeout)
+                .await?;
+        }
+        Ok(Caller {
+            is_importing: true,
+            ..caller.clone()
+        })
+    }
+
+    /// After a pause, waits until this process has noticed the connections that were closed meanwhile.
+    async fn wait_for_resumption(&self) {
+        let deadline = clock::now() + RESUMPTION_WAIT_MAX;
+        while !self.is_single_node()
+            && self.discovery.may_have_waited_through_pause(clock::now())
+            && clock::now() < deadline
+        {
+            tokio::time::sleep(RESUMPTION_POLL_INTERVAL).await;
+        }
+    }
+
+    fn is_single_node(&self) -> bool {
+        self.consensus.status().raft.configuration.members.len() <= 1
+    }
+
     async fn submit_command(
         &self,
         caller: &Caller,
         author: Option<Author>,
         command: Command,
     ) -> Result<Outcome> {
+        let mut timeout = self.write_timeout;
+        if caller.is_importing {
+            self.wait_for_resumption().await;
+            timeout += IMPORT_PAUSE_MAX;
+        }
+
         // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
         // progress.
-        let left = self.write_timeout.saturating_sub(caller.queue_time);
+        let left = timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         let guard = caller.sync_guard.as_ref().and_then(|guard| guard.lock().take());
         let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
@@ -137,13 +177,14 @@ impl ReplicatedLog {
         caller: &Caller,
         deadline: Instant,
     ) -> Result<Option<Box<dyn WriteClient>>> {
-        if self.consensus.status().raft.configuration.members.len() <= 1 {
+        if self.is_single_node() {
             return Ok(None);
         }
         let waiting = caller.waiting_client.as_ref();
         let client = ClusterClient {
             discovery: Arc::clone(&self.discovery),
-            arrived: waiting.map_or_else(clock::now, |waiting| waiting.arrived),
+            arrived: (!caller.is_importing)
+                .then(|| waiting.map_or_else(clock::now, |waiting| waiting.arrived)),
             channel: waiting.map(|waiting| Arc::clone(&waiting.channel)),
         };
 
@@ -264,14 +305,18 @@ impl ReplicatedLog {
 #[derive(Debug)]
 struct ClusterClient {
     discovery: Arc<Discovery>,
-    arrived: Instant,
+    /// `None` for an import that has begun. Its client expects a long wait, and has given up only if it has closed the
+    /// connection.
+    arrived: Option<Instant>,
     /// `None` for the server's own writes.
     channel: Option<Arc<dyn ResponseChannel>>,
 }
 
 impl ClusterClient {
     fn reason_to_give_up(&self) -> Option<&'static str> {
-        if self.discovery.may_have_waited_through_pause(self.arrived) {
+        if let Some(arrived) = self.arrived
+            && self.discovery.may_have_waited_through_pause(arrived)
+        {
             return Some(RESUMED_MESSAGE);
         }
         let is_closed = self.channel.as_ref().is_some_and(|channel| channel.is_closed());
@@ -281,7 +326,7 @@ impl ClusterClient {
 
 impl WriteClient for ClusterClient {
     fn waits_since(&self) -> Instant {
-        self.arrived
+        self.arrived.unwrap_or_else(clock::now)
     }
 
     fn may_have_given_up(&self) -> bool {

@@ -17,6 +17,7 @@ use super::Configs;
 use super::{PublishRequest, RawConfigName};
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
+use crate::base::retry::retry_if_unwritten;
 use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::entries::restore_agent_tag;
@@ -208,8 +209,8 @@ impl Configs {
     /// Publishes the configs of a file.
     ///
     /// # Errors
-    /// The namespace does not exist, or has environment-specific keys and is not the archive's. Errors for individual
-    /// configs are part of the result.
+    /// The namespace does not exist, or has environment-specific keys and is not the archive's. Or a transient error has
+    /// stopped the import. Errors for individual configs are part of the result.
     pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         if let Some(source) = archive.namespace() {
@@ -217,7 +218,7 @@ impl Configs {
             check_verbatim_copy(source, &target.namespace, !keys.is_empty()).map_err(Error::Invalid)?;
         }
         let (archive, held_back) = self.hold_back_from_archive(archive, &target.namespace).await?;
-        let target = &held_back.exclude_from(target);
+        let target = &self.begin_transfer(held_back.exclude_from(target)).await?;
         let configs = archive.configs();
         let names: Vec<_> = configs.iter().map(|(_, about)| about).collect();
         let mut result = TransferResult {
@@ -246,7 +247,7 @@ impl Configs {
                 .zip(batch)
                 .map(|(about, item)| (*about, item.map(|item| (item, None))));
             let batch: Vec<_> = batch.collect();
-            self.write_batch(batch.into_iter(), target, &mut result).await;
+            self.write_batch(batch.into_iter(), target, &mut result).await?;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
@@ -282,7 +283,7 @@ impl Configs {
             (about, relocated_content(about, entry, &target.namespace), origin)
         });
         let held_back = self.hold_back_from_clone(copies, &target.namespace);
-        let target = &held_back.exclude_from(target);
+        let target = &self.begin_transfer(held_back.exclude_from(target)).await?;
         let sources = BTreeSet::from_iter(origins);
         let names: Vec<_> = items.iter().map(|(about, _)| about).collect();
         let mut not_copied = self.inheritance.own_configs_warnings(&sources);
@@ -301,10 +302,17 @@ impl Configs {
                 let original = (kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(entry));
                 batch.push((about, Ok(((about.clone(), content), original))));
             }
-            self.write_batch(batch.into_iter(), target, &mut result).await;
+            self.write_batch(batch.into_iter(), target, &mut result).await?;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
+    }
+
+    async fn begin_transfer(&self, target: ImportTarget) -> Result<ImportTarget> {
+        Ok(ImportTarget {
+            caller: self.log.begin_import(&target.caller).await?,
+            ..target
+        })
     }
 
     async fn describe_uncloned_resources(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
@@ -364,7 +372,7 @@ impl Configs {
         some: impl Iterator<Item = (&'a ConfigDescriptor, std::result::Result<IncomingConfig, String>)>,
         target: &ImportTarget,
         result: &mut TransferResult,
-    ) {
+    ) -> Result<()> {
         let written = some.map(|(about, item)| async move {
             let came = match item {
                 Ok(item) => self.import_one_config(item, target).await,
@@ -372,6 +380,7 @@ impl Configs {
             };
             (about, came)
         });
+        let mut interruption = None;
         for (about, came) in join_all(written).await {
             match came {
                 ItemOutcome::Written(warning) => {
@@ -394,11 +403,20 @@ impl Configs {
                     result.proposed.publish(publication, expected);
                 }
                 ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
+                ItemOutcome::Refused(error) if error.is_transient() => interruption = Some(error),
                 ItemOutcome::Refused(error) => result.failed.push(ImportItem {
                     reason: error.reason(),
                     ..import_item(about, Some(error.to_string()))
                 }),
             }
+        }
+        match interruption {
+            None => Ok(()),
+            Some(error) if !target.caller.release_options.is_immediate() => Err(error),
+            Some(error) => Err(Error::ImportInterrupted(format!(
+                "stopped after writing {} configs; repeat the request with the policy SKIP or OVERWRITE: {error}",
+                result.written
+            ))),
         }
     }
 
@@ -470,7 +488,7 @@ impl Configs {
                 }),
             );
         }
-        match self.publish(publication, &target.caller).await {
+        match retry_if_unwritten(|| self.publish(publication.clone(), &target.caller)).await {
             Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
             Ok(warning) => ItemOutcome::Written(warning),
             Err(Error::CasMismatch) if only_new.is_some() => ItemOutcome::Exists,

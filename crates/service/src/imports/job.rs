@@ -82,6 +82,8 @@ enum JobState {
     Running,
     /// The job ran to completion.
     Done,
+    /// An error has ended the job; see `report.brokenOff`.
+    Failed,
     Cancelled,
 }
 
@@ -305,7 +307,12 @@ impl ImportJobs {
             .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
-        all.max_by_key(|job| (job.state == JobState::Running, job.started_ms))
+        let mut job = all.max_by_key(|job| (job.state == JobState::Running, job.started_ms))?;
+        // Peers and the status file report a failed job as `Done`, which version 0.9 can read.
+        if job.state == JobState::Done && job.report["brokenOff"].is_string() {
+            job.state = JobState::Failed;
+        }
+        Some(job)
     }
 
     /// Cancels the running job on any node. Items that were already written are kept.

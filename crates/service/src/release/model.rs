@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 const PART_BYTES_MAX: usize = 8 << 20;
 
 /// A validated publish request.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ValidatedPublish {
     pub(crate) publish: Box<Publish>,
     /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
