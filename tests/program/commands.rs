@@ -500,6 +500,7 @@ async fn cli_falls_back_to_api_v1() {
             ..Attributes::default()
         };
         let new = |content, condition| NewConfig {
+            replaced: None,
             content,
             attributes: &attributes,
             message: "",

@@ -259,7 +259,7 @@ fn accepted_differences_are_documented() {
     }
     for (reason, names) in SUPERSEDED_RECORDINGS {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-        table.push_str(&format!("| {} | as Nacos 3.2: {reason} |\n", names.join(", ")));
+        table.push_str(&format!("| {} | as Nacos 3.3: {reason} |\n", names.join(", ")));
     }
     assert_section_up_to_date(file, (begin, end), &table);
 }

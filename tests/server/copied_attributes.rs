@@ -5,9 +5,10 @@
 //! field of `Attributes`, so a new field causes a compile error here until it has a value.
 
 use domain::model::{Attributes, ConfigType};
+use proto::nacos::config::ConfigPublishRequest;
 use serde_json::{Value, json};
-use support::http::{HttpResponse, encode_form};
-use support::test_server::TestServer;
+use support::http::{HttpResponse, build_zip, encode_form};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 
 const CONTENT: &str = "AAAA";
 const DATA_ID: &str = "cipher-aes-db.yaml";
@@ -308,4 +309,156 @@ async fn every_copy_method_preserves_all_attributes() {
         assert_eq!(shop.content_and_attributes("to").await, original, "{way}");
     }
     shop.server.close().await;
+}
+
+impl CopyFixture {
+    /// The description, the tags and the application of the config in the namespace `to`.
+    async fn labels(&self) -> [String; 3] {
+        let (_, attributes) = self.content_and_attributes("to").await;
+        ["desc", "configTags", "appName"].map(|name| attributes[name].as_str().unwrap_or_default().to_owned())
+    }
+
+    async fn publish_with_labels(&self) {
+        let labels = [("desc", "about"), ("configTags", "t"), ("appName", "shop")];
+        self.publish("to", CONTENT, &labels.map(|(name, text)| (name, text.to_owned())))
+            .await;
+    }
+
+    /// Overwrites the config in the namespace `to` from a zip file whose manifest has these additional lines.
+    async fn import_with_manifest(&self, lines: &str) {
+        let manifest = format!("metadata:\n- dataId: {DATA_ID}\n  group: g\n{lines}");
+        let path = format!("g/{DATA_ID}");
+        let zip = build_zip(&[(&*path, &b"BBBB"[..]), (".metadata.yml", manifest.as_bytes())]);
+        let path = "/nacos/v3/admin/cs/config/import?namespaceId=to&policy=OVERWRITE";
+        let done = self.server.request("POST", path).file(&zip).await;
+        assert_eq!(response_data(path, &done)["succCount"], 1, "{done:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn publish_keeps_an_omitted_description_and_clears_an_empty_one() {
+    let shop = CopyFixture::open().await;
+    shop.publish_with_labels().await;
+    let name = [
+        ("dataId", DATA_ID),
+        ("group", "g"),
+        ("namespaceId", "to"),
+        ("tenant", "to"),
+    ];
+    for path in [
+        "/v1/cs/configs",
+        "/v2/cs/config",
+        "/v3/admin/cs/config",
+        "/v3/console/cs/config",
+    ] {
+        shop.send("POST", path, &[&name[..], &[("content", path)]].concat())
+            .await;
+        assert_eq!(shop.labels().await, ["about", "t", "shop"], "{path}");
+    }
+
+    let publish = ConfigPublishRequest {
+        data_id: DATA_ID.into(),
+        group: "g".into(),
+        tenant: "to".into(),
+        content: "over gRPC".into(),
+        ..ConfigPublishRequest::default()
+    };
+    let response = shop.server.client().await.send_request(&publish).await;
+    assert_eq!(response.body["resultCode"], 200);
+    let change = json!({"namespaceId": "to", "groupName": "g", "dataId": DATA_ID, "content": "released"});
+    let release = shop.server.request("POST", "/nacos/v3/console/rnacos/releases");
+    release.json(json!({"changes": [change]})).await.assert_ok();
+    assert_eq!(shop.labels().await, ["about", "t", "shop"], "gRPC and release");
+
+    let emptied = [("content", "x"), ("desc", ""), ("config_tags", "b,a,b")];
+    shop.send("POST", "/v1/cs/configs", &[&name[..], &emptied].concat())
+        .await;
+    assert_eq!(shop.labels().await, ["", "b,a", "shop"]);
+    shop.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn undo_removes_the_attributes_that_a_release_has_added() {
+    let shop = CopyFixture::open().await;
+    shop.publish("to", CONTENT, &[]).await;
+    let original = shop.content_and_attributes("to").await;
+    let change =
+        json!({"namespaceId": "to", "groupName": "g", "dataId": DATA_ID, "content": "x", "desc": "new"});
+    let release = || shop.server.request("POST", "/nacos/v3/console/rnacos/releases");
+    let released = release().json(json!({"changes": [change]})).await.data();
+
+    let undo = json!({"undo": {"releases": [released["release"]]}});
+    release().json(undo).await.assert_ok();
+    assert_eq!(shop.content_and_attributes("to").await, original);
+    shop.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overwriting_changes_only_the_named_attributes() {
+    let shop = CopyFixture::open().await;
+    for (lines, labels) in [
+        ("", ["about", "t", "shop"]),
+        (
+            "  desc: null\n  configTags: null\n  appName: null\n",
+            ["about", "t", "shop"],
+        ),
+        ("  desc: ''\n  configTags: ''\n  appName: ''\n", ["", "", ""]),
+        ("  configTags: b,a,b,c,d,e,f\n", ["about", "b,a,c,d,e,f", "shop"]),
+    ] {
+        shop.publish_with_labels().await;
+        shop.import_with_manifest(lines).await;
+        assert_eq!(shop.labels().await, labels, "{lines}");
+    }
+
+    shop.publish_with_labels().await;
+    shop.publish("from", CONTENT, &[]).await;
+    let file = shop
+        .send("GET", "/v3/admin/cs/config/export", &config_key_params("from"))
+        .await;
+    shop.import(
+        "/v3/admin/cs/config/import?namespaceId=to&policy=OVERWRITE",
+        &file,
+    )
+    .await;
+    assert_eq!(
+        shop.labels().await,
+        ["about", "", ""],
+        "an export names the tags and the application"
+    );
+
+    shop.publish_with_labels().await;
+    shop.publish("from", "CCCC", &[("configTags", "other".to_owned())])
+        .await;
+    shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to&policy=OVERWRITE")
+        .await;
+    assert_eq!(shop.labels().await, ["about", "t", "shop"], "clone");
+    shop.server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gray_names_and_descriptions_depend_on_the_feature_level() {
+    for (level, characters_max, kept) in [("9", 42, Value::Null), ("10", 85, json!("about"))] {
+        let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", level)];
+        let server = TestServer::start_ready(&settings).await;
+        let publish_gray = async |name: String, more: &str| {
+            let form = format!(
+                "dataId=a&groupName=g&content=x&grayType=tag&grayRuleExp=t&{}{more}",
+                encode_form(&[("grayName", &name)])
+            );
+            server.post("/nacos/v3/admin/cs/config/gray", &form).await.status
+        };
+        assert_eq!(
+            publish_gray("灰".repeat(characters_max), "&desc=about").await,
+            200
+        );
+        assert_eq!(publish_gray("灰".repeat(characters_max), "").await, 200);
+        assert_eq!(publish_gray("灰".repeat(characters_max + 1), "").await, 400);
+        assert_eq!(publish_gray("a".repeat(129), "").await, 400);
+
+        let versions = server
+            .get("/nacos/v3/admin/cs/config/gray?dataId=a&groupName=g")
+            .await;
+        assert_eq!(versions.data()[0]["desc"], kept);
+        server.close().await;
+    }
 }

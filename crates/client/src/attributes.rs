@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::first_field_as_string;
 use domain::model;
-use domain::model::{ConfigType, SecretPins};
+use domain::model::{ConfigType, OptionalAttribute, SecretPins};
 
 /// The form field that makes the server reject content whose references to secrets do not resolve.
 pub(super) const REQUIRE_SECRETS_FIELD: &str = "requireSecrets";
@@ -205,6 +205,23 @@ impl Attributes {
                 secret_versions
             },
         }
+    }
+
+    /// A copy in which these attributes are unset.
+    #[must_use]
+    pub fn without(&self, cleared: &[OptionalAttribute]) -> Attributes {
+        let mut copy = self.clone();
+        for attribute in cleared {
+            match attribute {
+                OptionalAttribute::AppName => copy.app.clear(),
+                OptionalAttribute::ConfigTags => copy.tags.clear(),
+                OptionalAttribute::Desc => copy.description.clear(),
+                OptionalAttribute::Use => copy.purpose.clear(),
+                OptionalAttribute::Effect => copy.effect.clear(),
+                OptionalAttribute::Schema => copy.schema.clear(),
+            }
+        }
+        copy
     }
 
     /// User-facing names of the attributes that differ. Secret versions are ignored, because a publish cannot set them.

@@ -49,7 +49,7 @@ impl<'a> ConfigChange<'a> {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
             fields.push(("content", new.content));
-            fields.extend(new.attributes.form_fields("configTags"));
+            fields.extend(new.attribute_fields("configTags"));
         }
         match self.condition {
             Condition::Any => {}

@@ -101,30 +101,38 @@ impl Condition<'_> {
 pub struct NewConfig<'a> {
     /// Content of the config.
     pub content: &'a str,
-    /// Attributes of the config. The server deletes attributes that are not set here.
+    /// Attributes of the config.
     pub attributes: &'a Attributes,
+    /// Attributes of the version that is replaced. Those that `attributes` does not have are removed.
+    pub replaced: Option<&'a Attributes>,
     /// Change message, recorded in the history.
     pub message: &'a str,
     /// Precondition on the config's current version.
     pub condition: Condition<'a>,
 }
 
-impl NewConfig<'_> {
-    fn form_fields(&self, tags_name: &'static str) -> Vec<(&'static str, &str)> {
+impl<'a> NewConfig<'a> {
+    fn form_fields(&self, tags_name: &'static str) -> Vec<(&'static str, &'a str)> {
         let mut fields = vec![("content", self.content)];
-        fields.extend(self.attributes.form_fields(tags_name));
+        fields.extend(self.attribute_fields(tags_name));
         fields.extend((!self.message.is_empty()).then_some(("changeMessage", self.message)));
-        // Servers keep these two attributes unless they are sent empty.
-        if let Condition::Replaces(Some(Config { attributes: old, .. })) = self.condition {
-            let both = [
-                ("appName", &old.app, &self.attributes.app),
-                (tags_name, &old.tags, &self.attributes.tags),
-            ];
-            fields.extend(
-                both.into_iter()
-                    .filter(|(_, old, new)| new.is_empty() && old != new)
-                    .map(|(name, ..)| (name, "")),
-            );
+        fields
+    }
+
+    pub(super) fn attribute_fields(&self, tags_name: &'static str) -> Vec<(&'static str, &'a str)> {
+        let mut fields = self.attributes.form_fields(tags_name);
+        let Some(old) = self.replaced else {
+            return fields;
+        };
+        // Servers keep these attributes unless they are sent empty.
+        for (name, old_value, new_value) in [
+            ("appName", &old.app, &self.attributes.app),
+            (tags_name, &old.tags, &self.attributes.tags),
+            ("desc", &old.description, &self.attributes.description),
+        ] {
+            if new_value.is_empty() && !old_value.is_empty() {
+                fields.push((name, ""));
+            }
         }
         fields
     }
@@ -254,7 +262,7 @@ impl Client {
         condition: Option<(&'static str, &str)>,
     ) -> Result<()> {
         if self.needs_grpc(new.attributes).await? {
-            let fields = new.attributes.form_fields("config_tags");
+            let fields = new.attribute_fields("config_tags");
             return self.publish_over_grpc(key, new.content, &fields).await;
         }
         let published = self

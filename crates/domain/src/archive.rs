@@ -23,7 +23,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use manifest::Manifest;
 pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_manifest};
 
-use crate::model::{Attributes, ConfigType, NamespaceId};
+use crate::model::{Attributes, ConfigType, NamespaceId, OptionalAttribute};
 
 /// The end of the [`ArchiveError::Manifest`] for an export that has matched no configs.
 pub const EMPTY_MANIFEST: &str = "it lists no configs";
@@ -49,6 +49,58 @@ pub struct ConfigDescriptor {
     pub data_id: String,
     /// Attributes of the config: type, application, tags and others.
     pub attributes: Attributes,
+    /// Whether the application is named as empty, instead of being omitted.
+    pub clears_app_name: bool,
+    /// Whether the tags are named as empty, instead of being omitted.
+    pub clears_tags: bool,
+}
+
+impl ConfigDescriptor {
+    /// Describes a config for an export. As in Nacos 3.3, it always names the application and the tags.
+    pub fn for_export(group: &str, data_id: &str, attributes: Attributes) -> ConfigDescriptor {
+        ConfigDescriptor {
+            group: group.to_owned(),
+            data_id: data_id.to_owned(),
+            clears_app_name: attributes.app_name.is_empty(),
+            clears_tags: attributes.tags.is_empty(),
+            attributes,
+        }
+    }
+
+    /// The attributes that are named as empty.
+    pub fn cleared_attributes(&self) -> Vec<OptionalAttribute> {
+        let is_empty = |text: &Option<Box<str>>| text.as_deref() == Some("");
+        let is_cleared = |attribute: &OptionalAttribute| match attribute {
+            OptionalAttribute::AppName => self.clears_app_name,
+            OptionalAttribute::ConfigTags => self.clears_tags,
+            OptionalAttribute::Desc => is_empty(&self.attributes.description),
+            OptionalAttribute::Use => is_empty(&self.attributes.purpose),
+            OptionalAttribute::Effect => is_empty(&self.attributes.effect),
+            OptionalAttribute::Schema => is_empty(&self.attributes.schema),
+        };
+        OptionalAttribute::ALL.into_iter().filter(is_cleared).collect()
+    }
+
+    /// Takes the attributes that are not named from the config that this one replaces.
+    pub fn keep_omitted_attributes(&mut self, replaced: &Attributes) {
+        let own = &mut self.attributes;
+        if own.app_name.is_empty() && !self.clears_app_name {
+            own.app_name.clone_from(&replaced.app_name);
+        }
+        if own.tags.is_empty() && !self.clears_tags {
+            own.tags.clone_from(&replaced.tags);
+        }
+        for (text, replaced_text) in [
+            (&mut own.description, &replaced.description),
+            (&mut own.purpose, &replaced.purpose),
+            (&mut own.effect, &replaced.effect),
+            (&mut own.schema, &replaced.schema),
+        ] {
+            if text.is_none() {
+                text.clone_from(replaced_text);
+            }
+        }
+    }
 }
 
 /// Writes an archive to a destination that need not be seekable.

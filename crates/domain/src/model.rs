@@ -32,7 +32,7 @@ mod url_credentials;
 pub mod validate;
 pub mod wildcard;
 
-pub use attributes::Attributes;
+pub use attributes::{Attributes, OptionalAttribute};
 pub use config_key::ConfigKey;
 pub use config_type::ConfigType;
 pub use endpoint::Endpoint;

@@ -90,6 +90,7 @@ pub fn read_archive(
                 name: name(&about),
                 content: relocate_config_content(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: archived_attributes(&about),
+                cleared: about.cleared_attributes(),
                 ..Config::default()
             }))),
             Err(reason) => SkippedItem::failure_event(format!("config {}", name(listed)), reason),

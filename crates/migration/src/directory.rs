@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::archive::{CONTENT_BYTES_MAX, archived_attributes};
 use crate::item::{Config, Item, ItemName, SkippedItem};
 use crate::source::{self, ItemCallback, SourceError};
-use domain::archive::{MANIFEST_FILE_NAME, read_manifest};
+use domain::archive::{ConfigDescriptor, MANIFEST_FILE_NAME, read_manifest};
 use domain::model::text::decode_text;
 use domain::secret::reference;
 
@@ -55,6 +55,9 @@ pub fn read_directory(dir: &Path, namespace: &str, each: ItemCallback<'_>) -> so
                 name: ItemName::new(namespace, group, data_id),
                 content: read_text(&path)?,
                 attributes: listed.map(archived_attributes).unwrap_or_default(),
+                cleared: listed
+                    .map(ConfigDescriptor::cleared_attributes)
+                    .unwrap_or_default(),
                 ..Config::default()
             };
             // No registry has served a file, so its references must resolve. The server ignores the version numbers.

@@ -9,7 +9,7 @@ use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
 use domain::api::links::LinkJson;
-use domain::model::{ConfigKey, Md5, address};
+use domain::model::{ConfigKey, Md5, OptionalAttribute, address};
 
 /// Name of the administrator role.
 pub(crate) const ADMIN_ROLE_NAME: &str = "ROLE_ADMIN";
@@ -146,6 +146,9 @@ pub struct Config {
     /// The attributes that the source reports. Any other attribute is unknown if it is empty.
     #[serde(default)]
     pub reported: ReportedAttributes,
+    /// The attributes that the source names as empty, so that the import removes them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cleared: Vec<OptionalAttribute>,
 }
 
 /// The attributes of configs that a registry reports.

@@ -54,7 +54,7 @@ use domain::config::{
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
-use domain::state::{REMOVE_BATCH_MAX, Reader};
+use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -189,8 +189,9 @@ impl Configs {
             encrypted_data_key,
             source_user,
             message,
-            is_copy: _,
+            is_copy,
             requires_secrets: _,
+            names_all_attributes,
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
         let given = |text: Option<&str>| text.map(str::to_owned);
@@ -200,6 +201,15 @@ impl Configs {
         };
         let author = source_user.filter(|user| !user.is_empty());
         let kind = self.published_type(&key, &version, kind.unwrap_or_default());
+        // A copy must equal its source, which may have been stored with repeated tags.
+        let parse_tags = if is_copy {
+            Attributes::parse_tags
+        } else {
+            Attributes::parse_distinct_tags
+        };
+        let keeps_description = description.is_none()
+            && !names_all_attributes
+            && self.state.has_feature(Feature::KeptDescriptions);
         let publish = Publish {
             key,
             secrets: Vec::new(),
@@ -207,8 +217,9 @@ impl Configs {
             content,
             kind,
             app_name: app_name.map(str::to_owned),
-            tags: config_tags.as_deref().map(Attributes::parse_tags),
+            tags: config_tags.as_deref().map(parse_tags),
             description: given(description),
+            keeps_description,
             purpose: given(purpose),
             effect: given(effect),
             schema: given(schema),
@@ -285,12 +296,13 @@ impl Configs {
     ) -> Result<ValidatedPublish> {
         let entry = &known.entry;
         let content = entry.text();
+        let tags = tags.map(|list| Attributes::parse_distinct_tags(list).join(","));
         let known =
             PublishRequest::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
         let new = PublishRequest {
             cas_md5: Some(entry.md5_hex.as_str()),
             description: description.or(known.description),
-            config_tags: tags.map(Cow::Borrowed).or(known.config_tags),
+            config_tags: tags.map(Cow::Owned).or(known.config_tags),
             ..known
         };
         self.prepare_publish(new, caller)

@@ -944,6 +944,9 @@ pub struct ConfigPut {
     /// its base. If empty, a new one gets the current stable version as its base. From feature level 7 on.
     #[prost(bytes = "bytes", optional, tag = "17")]
     pub gray_base: ::core::option::Option<::prost::bytes::Bytes>,
+    /// Whether an absent `description` keeps the stored one. From feature level 10 on.
+    #[prost(bool, tag = "18")]
+    pub keeps_description: bool,
 }
 /// A history entry imported from another registry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -6,7 +6,8 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::run::{run, start_node_in_temp_dir};
-use support::process::Node;
+use support::http::build_zip;
+use support::process::{Node, write_file};
 
 /// A client-encrypted config with a value for each attribute.
 const ENCRYPTED_CONFIG_PARAMS: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
@@ -144,5 +145,49 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
         reported.contains("nothing was changed: tree: .metadata.yml:"),
         "{reported}"
     );
+    node.stop();
+}
+
+#[test]
+fn commands_remove_only_the_attributes_that_they_name() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let publish = |more: &str| {
+        let target = format!("/nacos/v1/cs/configs?dataId=a&group=g&{more}");
+        assert_eq!(node.send_request("POST", &target).body, "true");
+    };
+    let add_labels = || publish("content=2&desc=about&config_tags=t&appName=shop");
+    let labels = || {
+        let config = node
+            .send_request("GET", "/nacos/v1/cs/configs?show=all&dataId=a&group=g")
+            .json();
+        ["desc", "configTags", "appName"].map(|name| config[name].as_str().unwrap_or_default().to_owned())
+    };
+    publish("content=1");
+    run(dir, &["backup", "saved"]);
+
+    for command in [
+        "config rollback a -g g",
+        "restore saved --configs-of public --yes",
+    ] {
+        add_labels();
+        run(dir, &Vec::from_iter(command.split(' ')));
+        assert_eq!(labels(), ["", "", ""], "{command}");
+    }
+
+    let manifest = "metadata:\n- dataId: a\n  group: g\n  desc: ''\n  configTags: ''\n";
+    let files = [("g/a", &b"2"[..]), (".metadata.yml", manifest.as_bytes())];
+    write_file(dir, "a.zip", build_zip(&files));
+    for (name, content) in files {
+        write_file(dir, &format!("tree/{name}"), content);
+    }
+    for command in [
+        "import zip a.zip -n public --policy overwrite",
+        "config push tree -n public --yes --force",
+    ] {
+        add_labels();
+        run(dir, &Vec::from_iter(command.split(' ')));
+        assert_eq!(labels(), ["", "", "shop"], "{command}");
+    }
     node.stop();
 }

@@ -109,6 +109,24 @@ pub(crate) const SUPERSEDED_RECORDINGS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "a publish without `desc` keeps the description",
+        &[
+            "v3-config-get-updated",
+            "v3-config-get-ns-public",
+            "v3c-config-get-updated",
+            "v3c-config-get-ns-public",
+        ],
+    ),
+    (
+        "the manifest of an export has `configTags` also for a config without tags",
+        &[
+            "v1-transfer-exportV2-ids",
+            "v1-transfer-exportV2-group",
+            "v3-config-export-ids",
+            "v3c-config-export-ids",
+        ],
+    ),
+    (
         "`data` has the reports of the clients, and `complete`",
         &["v3-csops-metrics-cluster"],
     ),

@@ -79,6 +79,18 @@ def omits_only_repetitions(difference: Difference, changes: list[Step]) -> bool:
     return are_updates and is_subset and 0 < missing.total() <= count_repetitions(changes)
 
 
+def keeps_only_description(difference: Difference, changes: list[Step]) -> bool:
+    """Whether rnacos also has the last description that was published, as Nacos 3.3 would."""
+    description = None
+    for step in changes:
+        if step.verb == "publish" and not is_gray_publish(step):
+            description = step.values.get("desc", description)
+        elif step.verb == "remove" and "tag" not in step.values:
+            description = None
+    is_cleared = isinstance(difference.nacos, dict) and "desc" not in difference.nacos
+    return is_cleared and difference.rnacos == {**difference.nacos, "desc": description}
+
+
 def explain_watch(difference: Difference) -> Excuse | None:
     missing = set(difference.nacos) - set(difference.rnacos)
     are_gray = all(had_only_gray_versions(successful_changes(difference, key[0])) for key in missing)
@@ -96,6 +108,8 @@ def explain(difference: Difference) -> Excuse | None:
     if is_read_result(difference.nacos) and is_read_result(difference.rnacos):
         if excuse := explain_read(Read(*difference.nacos), Read(*difference.rnacos), changes):
             return excuse
+    if step.verb == "detail" and keeps_only_description(difference, changes):
+        return Excuse.KEPT_DESCRIPTION
     removes_gray = step.verb == "stopbeta" or (step.verb == "remove" and "tag" in step.values)
     if removes_gray and difference.history[-1].was_rejected:
         return Excuse.LENIENT if is_answer else Excuse.NACOS_FAILS

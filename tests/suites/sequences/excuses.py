@@ -23,6 +23,7 @@ class Excuse(StrEnum):
     WATCH_EMPTY_SERVICE = "watch-empty-service"
     WATCH_GRAY_ONLY = "watch-gray-only"
     REPEATED_PUBLISH = "repeated-publish"
+    KEPT_DESCRIPTION = "kept-description"
     OWN_TYPE = "own-type"
     DELETES_GRAY = "deletes-gray"
     EXACT_TAG = "exact-tag"
@@ -39,6 +40,7 @@ SAME_DATA = {
     Excuse.THRESHOLD_PUSHED,
     Excuse.WATCH_EMPTY_SERVICE,
     Excuse.WATCH_GRAY_ONLY,
+    Excuse.KEPT_DESCRIPTION,
     Excuse.OWN_TYPE,
     Excuse.LENIENT,
     Excuse.CACHED_KEY,

@@ -8,7 +8,7 @@ use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies, p
 use crate::output::{format_count, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::ai::entries::EntryPart;
-use domain::model::{NamespaceId, format_date_time};
+use domain::model::{NamespaceId, OptionalAttribute, format_date_time};
 use domain::state::backup::Activity;
 use engine::backup::Backup;
 use engine::settings::{Exposure, Settings};
@@ -165,6 +165,7 @@ async fn restore_configs(
                 data_id: key.data_id().to_owned(),
                 content,
                 attributes: (&*config.entry.attributes).into(),
+                cleared: OptionalAttribute::ALL.to_vec(),
                 file_md5: None,
                 is_exact: command.data_id.is_some(),
             }),

@@ -19,7 +19,7 @@ use crate::config::text_file::read_config;
 use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Exit, Failure, namespace_keys};
 use client::{Attributes, ReleaseOptions};
-use domain::archive::STATE_FILE_NAME;
+use domain::archive::{ConfigDescriptor, STATE_FILE_NAME};
 use domain::model;
 use domain::secret::reference;
 use engine::terminal::print_error;
@@ -197,6 +197,7 @@ fn read_desired_config(file: ConfigFile, metadata: &MetadataFile) -> Result<Desi
     let attributes = descriptor
         .as_ref()
         .map(|descriptor| attributes_from_metadata(&descriptor.attributes));
+    let cleared = descriptor.as_ref().map(ConfigDescriptor::cleared_attributes);
     // An export renames a file if the config's group or Data ID is not valid in a path, so prefer the group and Data ID
     // in the metadata file.
     let (group, data_id) = descriptor.map_or((group, data_id), |descriptor| {
@@ -204,6 +205,7 @@ fn read_desired_config(file: ConfigFile, metadata: &MetadataFile) -> Result<Desi
     });
     Ok(DesiredConfig {
         attributes: attributes.unwrap_or_default(),
+        cleared: cleared.unwrap_or_default(),
         group,
         data_id,
         content: file.text,

@@ -135,6 +135,7 @@ async fn publish(
         let previewed = NewConfig {
             content: text,
             attributes: &attributes.unwrap_or_default(),
+            replaced: None,
             message: options.message,
             // A concurrent change is merged below.
             condition: Condition::Any,
@@ -203,6 +204,7 @@ async fn publish_if_unchanged(
     let new_config = NewConfig {
         content: text,
         attributes: &attributes,
+        replaced: None,
         message: options.message,
         condition: base_config.map_or(Condition::Absent, |base_config| Condition::Md5(&base_config.md5)),
     };

@@ -33,7 +33,7 @@ use domain::ai::mcp;
 use domain::archive::infer_config_type_name;
 use domain::config::push::PushConflict;
 use domain::follow::{application_names, keep_providers};
-use domain::model::{ConfigKey, Md5, Md5Hex, NamespaceId, validate};
+use domain::model::{ConfigKey, Md5, Md5Hex, NamespaceId, OptionalAttribute, validate};
 use domain::secret::reference;
 
 /// The desired state of a config.
@@ -44,6 +44,8 @@ pub(crate) struct DesiredConfig {
     pub(crate) content: String,
     /// Unset attributes keep their current values. The type of a new config is then derived from its Data ID.
     pub(crate) attributes: Attributes,
+    /// The attributes that are removed if they are unset, instead of keeping their current values.
+    pub(crate) cleared: Vec<OptionalAttribute>,
     /// MD5 of the file from which the content was read, if there is one.
     pub(crate) file_md5: Option<Md5>,
     /// Whether the user has named this config, so that it may remove applications from a Dubbo mapping.
@@ -53,6 +55,13 @@ pub(crate) struct DesiredConfig {
 impl DesiredConfig {
     fn name(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
+    }
+
+    /// The attributes after a publish that replaces a version with the attributes `current`.
+    fn resulting_attributes(&self, current: &Attributes) -> Attributes {
+        self.attributes
+            .clone()
+            .with_fallback(&current.without(&self.cleared))
     }
 
     fn has_valid_name(&self) -> bool {
@@ -296,7 +305,7 @@ impl PublishPlan {
         mut current: ListedConfig,
         earlier_proposal: Option<u64>,
     ) -> Result<(), Failure> {
-        let has_attributes = desired.attributes != Attributes::default();
+        let has_attributes = desired.attributes != Attributes::default() || !desired.cleared.is_empty();
         // Fetch the config if its MD5 or attributes are missing, as in the list responses of Nacos.
         if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
             let key = (namespace, current.group.as_str(), current.data_id.as_str());
@@ -312,9 +321,7 @@ impl PublishPlan {
         let has_same_content = desired.has_same_content(&current);
         let changed_attributes = match &current.attributes {
             Some(stored) if has_attributes => desired
-                .attributes
-                .clone()
-                .with_fallback(stored)
+                .resulting_attributes(stored)
                 .differing_attribute_names(stored),
             _ => Vec::new(),
         };
@@ -620,10 +627,7 @@ async fn prepare_publish(
         }
     };
     let current_attributes = stored.as_ref().map(|stored| stored.attributes.clone());
-    let mut attributes = desired
-        .attributes
-        .clone()
-        .with_fallback(&current_attributes.unwrap_or_default());
+    let mut attributes = desired.resulting_attributes(&current_attributes.unwrap_or_default());
     if attributes.kind.is_empty() {
         infer_config_type_name(&desired.data_id).clone_into(&mut attributes.kind);
     }
@@ -646,6 +650,7 @@ async fn publish_planned_config(
     let new = NewConfig {
         content: &desired.content,
         attributes: &attributes,
+        replaced: stored.as_ref().map(|stored| &stored.attributes),
         message,
         condition,
     };

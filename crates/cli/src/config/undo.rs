@@ -10,6 +10,7 @@ use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::ai::entries::EntryPart;
 use domain::api::releases::UndoEffect;
+use domain::model::OptionalAttribute;
 
 /// Maximum gap between two changes of one release, in milliseconds. Nacos stores the changes one by one.
 const RELEASE_CHANGE_GAP_MAX_MS: i64 = 2_000;
@@ -176,6 +177,12 @@ async fn undo_by_message(
                 group: config.listed.group.to_string(),
                 data_id: config.listed.data_id.to_string(),
                 content,
+                // Nacos before 2.5 keeps neither the type nor the description in its history.
+                cleared: if attributes.kind.is_empty() {
+                    Vec::new()
+                } else {
+                    OptionalAttribute::ALL.to_vec()
+                },
                 attributes,
                 file_md5: None,
                 is_exact: false,

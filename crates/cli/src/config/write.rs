@@ -361,6 +361,7 @@ pub(super) async fn try_put(
     let config = NewConfig {
         content: new.content,
         attributes: &attributes,
+        replaced: Some(&current.attributes),
         message: options.message,
         condition: match (new.if_md5, existing) {
             (Some(md5), Some(existing)) if existing.is_version(md5) => Condition::Md5(&existing.md5),

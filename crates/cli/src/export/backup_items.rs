@@ -122,6 +122,7 @@ fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) ->
         attributes: Attributes::from(&*entry.attributes),
         history,
         has_no_beta: false,
+        cleared: Vec::new(),
     }
 }
 

@@ -132,11 +132,8 @@ pub(super) async fn write_resolved_zip(
             config.content =
                 resolved.map_err(|error| Failure::Failed(format!("{}/{}: {error}", key.1, key.2)))?;
         }
-        let descriptor = ConfigDescriptor {
-            group: key.1.to_owned(),
-            data_id: key.2.to_owned(),
-            attributes: config.attributes.to_stored_attributes(key.2),
-        };
+        let descriptor =
+            ConfigDescriptor::for_export(key.1, key.2, config.attributes.to_stored_attributes(key.2));
         zip.add(&descriptor, config.content.as_bytes())
             .map_err(Failure::file_error_mapper(file))?;
     }

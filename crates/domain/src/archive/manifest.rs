@@ -90,8 +90,14 @@ impl ManifestFormat {
             }
             ManifestFormat::V2 => {
                 let fields = [
-                    ("appName", Some(&**app_name).filter(|text| given(text))),
-                    ("configTags", Some(&*tags).filter(|text| given(text))),
+                    (
+                        "appName",
+                        Some(&**app_name).filter(|text| given(text) || about.clears_app_name),
+                    ),
+                    (
+                        "configTags",
+                        Some(&*tags).filter(|text| given(text) || about.clears_tags),
+                    ),
                     ("dataId", Some(&*about.data_id)),
                     ("desc", description.as_deref()),
                     ("effect", effect.as_deref()),
@@ -220,6 +226,8 @@ impl Manifest {
                 app_name: app_name.cloned().unwrap_or_default().into(),
                 ..Attributes::default()
             },
+            clears_app_name: app_name.is_some_and(String::is_empty),
+            clears_tags: false,
         })
     }
 
@@ -316,10 +324,14 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Result<(String, ConfigDescrip
     let group = named(text("group")).ok_or(unnamed)?;
     let data_id = named(text("dataId")).ok_or(unnamed)?;
     let path = text("file").map_or_else(|| paths::standard_entry_path(&group, &data_id), String::from);
+    let app_name = text("appName");
+    let tags = text("configTags").map(|list| Attributes::parse_distinct_tags(&list));
+    let clears_app_name = app_name.as_deref() == Some("");
+    let clears_tags = tags.as_ref().is_some_and(Vec::is_empty);
     let attributes = Attributes {
         kind: parse_config_type(&text("type").unwrap_or_default(), &data_id)?,
-        app_name: text("appName").unwrap_or_default(),
-        tags: Attributes::parse_tags(&text("configTags").unwrap_or_default()),
+        app_name: app_name.unwrap_or_default(),
+        tags: tags.unwrap_or_default(),
         description: text("desc"),
         purpose: text("use"),
         effect: text("effect"),
@@ -331,6 +343,8 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Result<(String, ConfigDescrip
         group,
         data_id,
         attributes,
+        clears_app_name,
+        clears_tags,
     };
     Ok((path, about))
 }

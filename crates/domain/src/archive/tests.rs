@@ -20,6 +20,7 @@ fn config_descriptor(group: &str, data_id: &str) -> ConfigDescriptor {
             kind: ConfigType::from_file_name(data_id),
             ..Attributes::default()
         },
+        ..ConfigDescriptor::default()
     }
 }
 
@@ -113,7 +114,7 @@ fn configs_round_trip_with_all_attributes() {
         let mut attributes = || Attributes {
             kind: ConfigType::from_file_name(text()),
             app_name: text().into(),
-            tags: Attributes::parse_tags(text()),
+            tags: Attributes::parse_distinct_tags(text()),
             description: Some(text()).filter(|text| *text != "~").map(Into::into),
             purpose: Some(text().into()),
             effect: Some(text().into()),

@@ -178,6 +178,7 @@ impl BatchStep {
             app_name: None,
             tags: None,
             description: text(&attributes.description),
+            keeps_description: false,
             purpose: text(&attributes.purpose),
             effect: text(&attributes.effect),
             schema: text(&attributes.schema),
@@ -286,11 +287,13 @@ impl BatchStep {
         StoredConfigVersions { stable, grays }: &StoredConfigVersions,
         numbers: ConfigAndHistoryIds,
         secrets: &Secrets,
+        allows_long_gray_names: bool,
     ) -> Result<Option<ConfigChangeResult>, BatchStepError> {
         let before = VersionsBeforeChange {
             stable: stable.as_deref(),
             grays,
             stores_all_attributes: true,
+            allows_long_gray_names,
             secrets,
         };
         match &self.change {
@@ -351,6 +354,7 @@ pub fn implied_gray_removals(
 pub fn evaluate_batch<'a>(
     steps: &'a [BatchStep],
     secrets: &Secrets,
+    allows_long_gray_names: bool,
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
     numbers: impl Fn(usize) -> ConfigAndHistoryIds,
 ) -> Result<Vec<ValidatedBatchStep<'a>>, (usize, BatchStepError)> {
@@ -365,7 +369,7 @@ pub fn evaluate_batch<'a>(
             return Err((position, BatchStepError::PreconditionFailed));
         }
         let edit = step
-            .compute_change_result(now, numbers(position), secrets)
+            .compute_change_result(now, numbers(position), secrets, allows_long_gray_names)
             .map_err(|rejection| (position, rejection))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();

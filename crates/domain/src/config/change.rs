@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::gray::{GRAY_NAME_BYTES_MAX, GRAY_VERSIONS_MAX};
+use super::gray::{GRAY_NAME_BYTES_MAX, GRAY_NAME_LENGTH_MAX, GRAY_VERSIONS_MAX, LONG_GRAY_NAME_BYTES_MAX};
 use super::gray_base::BaseUpdate;
 use super::provenance::{ChangeSource, Provenance};
 use super::{
@@ -87,8 +87,8 @@ pub enum PublishPrecondition {
     Md5(Md5),
 }
 
-/// A request to publish a config. Omitted attributes become empty, except for `app_name` and `tags`, which keep their
-/// values (nacos-protocol.md, "Configs over HTTP").
+/// A request to publish a config. Omitted attributes become empty, except for `app_name`, `tags` and, with
+/// `keeps_description`, the description, which keep their values (nacos-protocol.md, "Configs over HTTP").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
     /// Key of the config to publish.
@@ -106,6 +106,8 @@ pub struct Publish {
     /// The Nacos `desc` attribute. This field and the next three are `None` if omitted. Empty strings require feature
     /// level 3.
     pub description: Option<String>,
+    /// Whether an omitted description keeps the current one instead of removing it. Requires feature level 10.
+    pub keeps_description: bool,
     /// The Nacos `use` attribute.
     pub purpose: Option<String>,
     /// The Nacos `effect` attribute.
@@ -183,6 +185,7 @@ impl Publish {
             app_name: None,
             tags: None,
             description: None,
+            keeps_description: false,
             purpose: None,
             effect: None,
             schema: None,
@@ -211,6 +214,7 @@ impl Publish {
             app_name,
             tags,
             description,
+            keeps_description,
             purpose,
             effect,
             schema,
@@ -225,11 +229,12 @@ impl Publish {
         let given = |text: &Option<String>| text.as_deref().map(Box::from);
         let old_app_name = || old.map(|old| old.app_name.clone()).unwrap_or_default();
         let old_tags = || old.map(|old| old.tags.clone()).unwrap_or_default();
+        let kept_description = || old.filter(|_| *keeps_description)?.description.clone();
         Attributes {
             kind: *kind,
             app_name: app_name.as_deref().map_or_else(old_app_name, Box::from),
             tags: tags.clone().unwrap_or_else(old_tags),
-            description: given(description),
+            description: given(description).or_else(kept_description),
             purpose: given(purpose),
             effect: given(effect),
             schema: given(schema),
@@ -269,6 +274,8 @@ pub struct VersionsBeforeChange<'a> {
     pub grays: &'a GrayVersions,
     /// Whether gray version rows and history rows store all attributes. True from feature level 3.
     pub stores_all_attributes: bool,
+    /// Whether the name of a gray version may exceed 128 bytes. True from feature level 10.
+    pub allows_long_gray_names: bool,
     /// The secrets that a publish can pin.
     pub secrets: &'a Secrets,
 }
@@ -438,7 +445,10 @@ fn publish_gray(
     numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     rule.check()?;
-    if name.is_empty() || name.len() > GRAY_NAME_BYTES_MAX || name.contains(ConfigKey::SEPARATOR) {
+    if name.is_empty()
+        || !fits_gray_name_limit(name, before.allows_long_gray_names)
+        || name.contains(ConfigKey::SEPARATOR)
+    {
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
@@ -485,6 +495,14 @@ fn publish_gray(
         history,
         affects_clients,
     })
+}
+
+fn fits_gray_name_limit(name: &str, allows_long_names: bool) -> bool {
+    if allows_long_names {
+        name.len() <= LONG_GRAY_NAME_BYTES_MAX && name.encode_utf16().count() <= GRAY_NAME_LENGTH_MAX
+    } else {
+        name.len() <= GRAY_NAME_BYTES_MAX
+    }
 }
 
 fn check_precondition(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {

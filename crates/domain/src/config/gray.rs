@@ -22,8 +22,13 @@ pub const BETA_GRAY_NAME: &str = "beta";
 pub const TAG_PREFIX: &str = "tag_";
 /// Format version of all gray rules, except those of [`RuleKind::LabelTerms`].
 pub const RULE_VERSION: &str = "1.0.0";
-/// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
+/// Maximum length of a gray version's name below feature level 10, in bytes. Names of beta and tag versions are always
+/// shorter.
 pub const GRAY_NAME_BYTES_MAX: usize = 128;
+/// Maximum length of that name from feature level 10 on, in UTF-16 code units, as in Nacos 3.3.
+pub const GRAY_NAME_LENGTH_MAX: usize = 128;
+/// Maximum size of that name from feature level 10 on, in bytes. Nacos uses it as a file name.
+pub const LONG_GRAY_NAME_BYTES_MAX: usize = 255;
 /// Maximum length of a gray rule's expression in bytes.
 pub const GRAY_EXPRESSION_BYTES_MAX: usize = 32 << 10;
 

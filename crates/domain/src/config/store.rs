@@ -502,6 +502,7 @@ mod tests {
             stable: None,
             grays: &GrayVersions::default(),
             stores_all_attributes: true,
+            allows_long_gray_names: true,
             secrets: &crate::secret::Secrets::default(),
         };
         let numbers = ConfigAndHistoryIds {

@@ -1,6 +1,9 @@
 //! The metadata of a config, other than its key and content.
 
+use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
+
+use serde::{Deserialize, Serialize};
 
 use super::{ConfigType, SecretPins};
 
@@ -30,6 +33,36 @@ pub struct Attributes {
     pub encrypted_data_key: Box<str>,
     /// `secretVersions`. The state machine sets it from the secret references in the content.
     pub secret_versions: SecretPins,
+}
+
+/// An attribute that an empty value removes. A file or an import that does not name it keeps it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum OptionalAttribute {
+    /// `appName`
+    AppName,
+    /// `configTags`
+    ConfigTags,
+    /// `desc`
+    Desc,
+    /// `use`
+    Use,
+    /// `effect`
+    Effect,
+    /// `schema`
+    Schema,
+}
+
+impl OptionalAttribute {
+    /// All optional attributes.
+    pub const ALL: [OptionalAttribute; 6] = [
+        OptionalAttribute::AppName,
+        OptionalAttribute::ConfigTags,
+        OptionalAttribute::Desc,
+        OptionalAttribute::Use,
+        OptionalAttribute::Effect,
+        OptionalAttribute::Schema,
+    ];
 }
 
 impl Attributes {
@@ -62,6 +95,14 @@ impl Attributes {
             .filter(|tag| !tag.is_empty())
             .map(Box::from)
             .collect()
+    }
+
+    /// Like [`Attributes::parse_tags`], but keeps only the first of several equal tags.
+    pub fn parse_distinct_tags(list: &str) -> Vec<Box<str>> {
+        let mut tags = Attributes::parse_tags(list);
+        let mut seen = HashSet::new();
+        tags.retain(|tag| seen.insert(tag.clone()));
+        tags
     }
 }
 

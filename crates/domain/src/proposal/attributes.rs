@@ -34,12 +34,14 @@ pub struct ProposedAttributes {
 }
 
 impl ProposedAttributes {
-    pub(super) fn from_publish(publish: &Publish) -> ProposedAttributes {
+    pub(super) fn from_publish(live: Option<&PublishedVersion>, publish: &Publish) -> ProposedAttributes {
         let rule = gray_rule(publish);
+        // A missing `desc` means that the config will have none, so a kept description must be named.
+        let description = publish.attributes(live.map(|live| &live.attributes)).description;
         ProposedAttributes {
             app_name: publish.app_name.clone(),
             config_tags: publish.tags.as_ref().map(|tags| tags.join(",")),
-            desc: publish.description.clone(),
+            desc: description.map(String::from),
             r#use: publish.purpose.clone(),
             effect: publish.effect.clone(),
             schema: publish.schema.clone(),

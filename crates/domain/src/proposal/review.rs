@@ -172,7 +172,7 @@ impl ProposedContent {
             r#type: publish.map(|publish| publish.kind.as_str()),
             live: live.map(|live| lossy_text(&live.content)),
             live_md5: live.map(|live| live.md5.to_string()).unwrap_or_default(),
-            attributes: publish.map(ProposedAttributes::from_publish),
+            attributes: publish.map(|publish| ProposedAttributes::from_publish(live, publish)),
             changed_attributes: publish
                 .map_or_else(Vec::new, |publish| attributes::attribute_changes(live, publish)),
             ..ProposedContent::default()

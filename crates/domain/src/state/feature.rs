@@ -85,6 +85,8 @@ features! {
     DerivedTokenSecret = 10, "With a key file, the key that signs login tokens is derived from it, and backups do not contain that key";
     ExplicitChoices = 10, "A request must name the approver role of a new rule and the gray release that it updates, and must confirm a stale backup and the API tokens that outlive a deleted user";
     AuditFacts = 10, "The audit log stores approvers, emergencies, verified addresses and new approval rules as fields; a proposal can be published in an emergency";
+    KeptDescriptions = 10, "A publish without `desc` keeps the description";
+    LongGrayNames = 10, "The name of a gray version can have 128 characters in 255 bytes, instead of 128 bytes";
 }
 
 impl Feature {

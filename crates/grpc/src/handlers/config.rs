@@ -275,6 +275,7 @@ async fn publish<'a>(
         message: None,
         is_copy: false,
         requires_secrets: false,
+        names_all_attributes: false,
     };
     let services = call.services();
     let publication = services.configs.prepare_publish(new, &call.caller())?;

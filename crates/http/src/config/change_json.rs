@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
-use domain::model::{ConfigKey, Md5, SecretPins};
+use domain::model::{Attributes, ConfigKey, Md5, SecretPins};
 use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
@@ -149,12 +149,13 @@ impl ChangeJson {
             }
             None => expected,
         };
+        let tags = self.config_tags.as_deref().map(Attributes::parse_distinct_tags);
         let mut new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),
             gray,
             app_name: self.app_name.as_deref(),
-            config_tags: self.config_tags.as_deref().map(Cow::Borrowed),
+            config_tags: tags.map(|tags| tags.join(",").into()),
             description: self.desc.as_deref(),
             purpose: self.r#use.as_deref(),
             effect: self.effect.as_deref(),

@@ -46,6 +46,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         message: params.first_present(&["message", "publishMessage", "changeMessage"]),
         is_copy: params.get("copy") == Some("true"),
         requires_secrets: params.get("requireSecrets") == Some("true"),
+        names_all_attributes: false,
     };
     let publication = call.services.configs.prepare_publish(new, &caller)?;
     let services = Arc::clone(call.services);

@@ -67,6 +67,7 @@ impl ServerReader<'_> {
             attributes: config.attributes,
             history: Vec::new(),
             reported: self.reported,
+            cleared: Vec::new(),
             has_no_beta: gray_versions
                 .as_ref()
                 .is_some_and(|all| all.iter().all(|it| it.name != "beta")),

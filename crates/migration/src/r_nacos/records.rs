@@ -157,6 +157,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
         content: row.content,
         history: versions_to_history(row.versions, &attributes),
         has_no_beta: false,
+        cleared: Vec::new(),
         attributes,
     }))))
 }

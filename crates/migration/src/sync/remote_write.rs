@@ -197,12 +197,13 @@ impl RemoteRegistry {
                     .await
             }
             (Some(Item::Config(config)), _) => {
-                let condition = Condition::Replaces(old.and_then(|snapshot| snapshot.response.as_ref()));
+                let replaced = old.and_then(|snapshot| snapshot.response.as_ref());
                 let new = NewConfig {
                     content: &config.content,
                     attributes: &config.attributes,
+                    replaced: replaced.map(|replaced| &replaced.attributes),
                     message: "from rnacos",
-                    condition,
+                    condition: Condition::Replaces(replaced),
                 };
                 client.publish(name.key(), new).await
             }

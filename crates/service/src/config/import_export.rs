@@ -277,6 +277,7 @@ impl Configs {
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
+            about.clears_app_name = false;
             items.push((about, entry));
         }
         let copies = items.iter().zip(&origins).map(|((about, entry), origin)| {
@@ -300,7 +301,12 @@ impl Configs {
                 let content = relocated_content(about, entry, &target.namespace).into_owned();
                 let kind = ApplicationData::of(entry.key.group(), entry.key.data_id(), &entry.attributes);
                 let original = (kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(entry));
-                batch.push((about, Ok(((about.clone(), content), original))));
+                let mut copy = about.clone();
+                // As in Nacos, the tags of an existing config stay.
+                if let Some(existing) = self.state.get(&target_key(about, target)) {
+                    copy.attributes.tags.clone_from(&existing.attributes.tags);
+                }
+                batch.push((about, Ok(((copy, content), original))));
             }
             self.write_batch(batch.into_iter(), target, &mut result).await?;
         }
@@ -425,8 +431,11 @@ impl Configs {
         ((mut about, mut content), original): IncomingConfig,
         target: &ImportTarget,
     ) -> ItemOutcome {
-        restore_agent_tag(&mut about, &content);
         let old = self.state.get(&target_key(&about, target));
+        if let Some(old) = &old {
+            about.keep_omitted_attributes(&old.attributes);
+        }
+        restore_agent_tag(&mut about, &content);
         if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
         }
@@ -530,11 +539,8 @@ fn add_to_archive(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<
 }
 
 fn archive_metadata(entry: &Entry) -> ConfigDescriptor {
-    ConfigDescriptor {
-        group: entry.key.group().to_owned(),
-        data_id: entry.key.data_id().to_owned(),
-        attributes: entry.attributes.as_ref().clone(),
-    }
+    let attributes = entry.attributes.as_ref().clone();
+    ConfigDescriptor::for_export(entry.key.group(), entry.key.data_id(), attributes)
 }
 
 fn target_key(about: &ConfigDescriptor, target: &ImportTarget) -> ConfigKey {

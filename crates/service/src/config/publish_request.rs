@@ -79,7 +79,8 @@ pub struct PublishRequest<'a> {
     pub app_name: Option<&'a str>,
     /// Tags, separated by commas; `None` keeps the stored ones.
     pub config_tags: Option<Cow<'a, str>>,
-    /// Description of the config (the `desc` request parameter).
+    /// Description of the config (the `desc` request parameter); `None` keeps the stored one, unless the request
+    /// names all attributes.
     pub description: Option<&'a str>,
     /// Purpose of the config (the `use` request parameter).
     pub purpose: Option<&'a str>,
@@ -101,6 +102,8 @@ pub struct PublishRequest<'a> {
     /// Whether the content was copied from a config that uses secrets. Its references must then resolve, even in an
     /// import or a rollback.
     pub requires_secrets: bool,
+    /// Whether the attributes are exactly those that the version must get, as in a rollback.
+    pub names_all_attributes: bool,
 }
 
 impl<'a> PublishRequest<'a> {
@@ -133,6 +136,7 @@ impl<'a> PublishRequest<'a> {
             schema: schema.as_deref(),
             encrypted_data_key: Some(encrypted_data_key),
             is_copy: true,
+            names_all_attributes: true,
             requires_secrets: !secret_versions.is_empty(),
             ..PublishRequest::default()
         }
@@ -159,6 +163,7 @@ impl<'a> PublishRequest<'a> {
             schema: inherit(self.schema, &published.schema),
             encrypted_data_key: self.encrypted_data_key.or(Some(&published.encrypted_data_key)),
             is_copy: true,
+            names_all_attributes: true,
             ..self
         })
     }

@@ -156,6 +156,7 @@ async fn write_marker(client: &mut Client, id: &str, counter: u64, condition: Co
     let marker = NewConfig {
         content: &content,
         attributes: &attributes,
+        replaced: None,
         message: "",
         condition,
     };

@@ -79,7 +79,7 @@ impl Configs {
         // A source that does not provide descriptions must not delete the local ones.
         let wanted = match &known {
             Some(known) if it.reported != ReportedAttributes::All => {
-                std::mem::take(&mut it.attributes).with_fallback(known)
+                std::mem::take(&mut it.attributes).with_fallback(&known.without(&it.cleared))
             }
             _ => std::mem::take(&mut it.attributes),
         };

@@ -69,6 +69,7 @@ impl MetadataFile {
                 group: group.to_owned(),
                 data_id: data_id.to_owned(),
                 attributes,
+                ..ConfigDescriptor::default()
             };
             self.configs.insert(path, descriptor);
         }

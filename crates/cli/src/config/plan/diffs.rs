@@ -70,7 +70,7 @@ impl PublishPlan {
 /// The diff of the content, followed by that of the attributes.
 fn update_diff((config, current): (&str, &Config), (file, desired): (&str, &DesiredConfig)) -> String {
     let content = labeled_diff((config, &current.content), (file, &desired.content));
-    let new_attributes = desired.attributes.clone().with_fallback(&current.attributes);
+    let new_attributes = desired.resulting_attributes(&current.attributes);
     let attributes = labeled_diff(
         (
             &format!("{config} (attributes)"),

@@ -206,7 +206,7 @@ impl PublishPlan {
         for change in &self.changed {
             let config = &change.desired;
             let current = change.current.attributes.as_deref().cloned().unwrap_or_default();
-            let attributes = config.attributes.clone().with_fallback(&current);
+            let attributes = config.resulting_attributes(&current);
             warn_about_syntax_error(&config.group, &config.data_id, &config.content, &attributes);
         }
     }

@@ -147,6 +147,7 @@ impl ReleaseBatch<'_> {
             let new = NewConfig {
                 content: &config.content,
                 attributes,
+                replaced: current.as_ref().map(|current| &current.attributes),
                 message,
                 condition,
             };

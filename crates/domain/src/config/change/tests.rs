@@ -63,6 +63,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
             stable: None,
             grays: &none,
             stores_all_attributes: true,
+            allows_long_gray_names: true,
             secrets: &crate::secret::Secrets::default(),
         },
         &first,
@@ -80,6 +81,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         stable: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &crate::secret::Secrets::default(),
     };
     let edit = publish(before, &second, change_ids(8)).expect("updates");
@@ -123,6 +125,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         stable: Some(&updated.entry),
         grays: &none,
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &crate::secret::Secrets::default(),
     };
     let edit = publish(before, &third, change_ids(9)).expect("updates");
@@ -144,6 +147,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         stable: None,
         grays: &none,
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &crate::secret::Secrets::default(),
     };
     let inserted =
@@ -152,6 +156,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         stable: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &crate::secret::Secrets::default(),
     };
     assert_eq!(
@@ -176,6 +181,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 stable: None,
                 grays: &none,
                 stores_all_attributes: true,
+                allows_long_gray_names: true,
                 secrets: &crate::secret::Secrets::default(),
             },
             &publish_request("one", 1),
@@ -193,6 +199,7 @@ fn removal_records_content_and_ignores_missing_config() {
             stable: Some(&inserted.entry),
             grays: &none,
             stores_all_attributes: true,
+            allows_long_gray_names: true,
             secrets: &crate::secret::Secrets::default(),
         },
         &removal,
@@ -210,6 +217,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 stable: None,
                 grays: &none,
                 stores_all_attributes: true,
+                allows_long_gray_names: true,
                 secrets: &crate::secret::Secrets::default(),
             },
             &removal,
@@ -227,6 +235,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 stable: Some(&inserted.entry),
                 grays: &none,
                 stores_all_attributes: true,
+                allows_long_gray_names: true,
                 secrets: &crate::secret::Secrets::default(),
             },
             &gray,
@@ -252,6 +261,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                 stable: None,
                 grays: &grays,
                 stores_all_attributes: true,
+                allows_long_gray_names: true,
                 secrets: &crate::secret::Secrets::default(),
             },
             &one,
@@ -282,6 +292,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
             stable: None,
             grays: &grays,
             stores_all_attributes: true,
+            allows_long_gray_names: true,
             secrets: &crate::secret::Secrets::default(),
         },
         &moved,
@@ -306,6 +317,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                     stable: None,
                     grays: &grays,
                     stores_all_attributes: true,
+                    allows_long_gray_names: true,
                     secrets: &crate::secret::Secrets::default(),
                 },
                 &one,
@@ -322,6 +334,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         stable: None,
         grays: &grays,
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &crate::secret::Secrets::default(),
     };
     assert_eq!(

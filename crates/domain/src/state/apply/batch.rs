@@ -41,6 +41,7 @@ impl State {
         let decided = batch::evaluate_batch(
             &steps,
             &self.secrets,
+            Feature::LongGrayNames.is_enabled_at_level(self.level),
             |key| self.current_config_versions(pending, key),
             |position| allocate_ids(index, position as u64),
         );

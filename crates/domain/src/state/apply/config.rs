@@ -36,6 +36,7 @@ impl State {
             stable: stable.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
+            allows_long_gray_names: Feature::LongGrayNames.is_enabled_at_level(self.level),
             secrets: &self.secrets,
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
@@ -113,6 +114,7 @@ impl State {
             stable: stable.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
+            allows_long_gray_names: Feature::LongGrayNames.is_enabled_at_level(self.level),
             secrets: &self.secrets,
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {

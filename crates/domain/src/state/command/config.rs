@@ -25,6 +25,7 @@ pub(super) fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
             tags: tags.iter().map(|tag| tag.to_string()).collect(),
         }),
         description: publish.description.clone(),
+        keeps_description: publish.keeps_description,
         purpose: publish.purpose.clone(),
         effect: publish.effect.clone(),
         schema: publish.schema.clone(),
@@ -67,6 +68,7 @@ pub(super) fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, Command
             .tags
             .map(|tags| tags.tags.into_iter().map(String::into_boxed_str).collect()),
         description: put.description,
+        keeps_description: put.keeps_description,
         purpose: put.purpose,
         effect: put.effect,
         schema: put.schema,

@@ -7,6 +7,7 @@ use raft::{Boot, Incarnation, NodeId};
 
 use super::{Author, AuthorType, Command, CommandError, sync_base};
 use crate::access::DirectoryEdit;
+use crate::config::batch::BatchStep;
 use crate::config::{RuleKind, VersionSelector};
 use crate::model::OperationId;
 use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
@@ -96,8 +97,21 @@ impl Command {
             Command::Access(edit) if matches!(&**edit, DirectoryEdit::ChangeSecrets(change) if change.salt.is_some()) => {
                 Feature::DerivedTokenSecret.level()
             }
+            _ if self.keeps_description() => Feature::KeptDescriptions.level(),
             _ => FEATURE_LEVEL_FLOOR,
         }
+    }
+
+    fn keeps_description(&self) -> bool {
+        let steps = match self {
+            Command::ConfigPut(publish) => return publish.keeps_description,
+            Command::SyncWrite(write) => return write.1.keeps_description(),
+            Command::ConfigBatch(steps) => steps,
+            Command::Proposal(edit) => &edit.steps,
+            _ => return false,
+        };
+        let mut publishes = steps.iter().filter_map(BatchStep::as_publish);
+        publishes.any(|publish| publish.keeps_description)
     }
 
     /// Keeps log replay deterministic: without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were

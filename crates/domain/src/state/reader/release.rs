@@ -123,6 +123,7 @@ impl Reader {
             batch::evaluate_batch(
                 steps,
                 &self.secrets(),
+                self.has_feature(Feature::LongGrayNames),
                 |key| self.all_versions(key),
                 |position| allocate_ids(self.applied_index(), position as u64),
             )

@@ -7,6 +7,7 @@ use crate::config::VersionSelector;
 use crate::config::batch::{self, BatchStep, StoredConfigVersions};
 use crate::model::ConfigKey;
 use crate::proposal::{Proposal, ProposedChange};
+use crate::state::Feature;
 use crate::state::apply::allocate_ids;
 
 impl Reader {
@@ -45,6 +46,7 @@ impl Reader {
         let evaluated = batch::evaluate_batch(
             &steps,
             &self.secrets(),
+            self.has_feature(Feature::LongGrayNames),
             |key| self.all_versions(key),
             |position| allocate_ids(self.applied_index().next(), position as u64),
         );

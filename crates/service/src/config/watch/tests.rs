@@ -694,6 +694,7 @@ async fn gray_version_notifies_only_matching_clients() {
         stable: None,
         grays: &GrayVersions::default(),
         stores_all_attributes: true,
+        allows_long_gray_names: true,
         secrets: &domain::secret::Secrets::default(),
     };
     let numbers = ConfigAndHistoryIds {
