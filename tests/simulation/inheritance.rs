@@ -48,9 +48,6 @@ const ROUNDS: usize = 16;
 /// Time within which applications must get a change. SDKs would repair a missed notification only after minutes.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
 const DELIVERY_CHECK_INTERVAL: Duration = Duration::from_millis(60);
-/// For this time, a node keeps the records of a provider that has moved to another node. If it fails meanwhile, they
-/// outlast a deregistration by the grace period. That is a known issue of all namespaces.
-const MOVED_RECORD_LIFETIME: Duration = Duration::from_millis(3_200);
 
 const JAVA: Protocol = Protocol::Grpc("Nacos-Java-Client:v2.5.1");
 const GO: Protocol = Protocol::Grpc("Nacos-Go-Client:v2.3.5");
@@ -88,8 +85,6 @@ struct Run {
     applications: Vec<Application>,
     /// Each registers the instances of one host.
     providers: Vec<Client>,
-    /// No node stops before this time.
-    earliest_stop: Instant,
     uses_links: bool,
     random: StdRng,
 }
@@ -173,7 +168,6 @@ async fn simulate(seed: u64, uses_links: bool) -> Verdict {
             recent: Vec::new(),
             applications: Vec::new(),
             providers: Vec::new(),
-            earliest_stop: Instant::now(),
             uses_links,
             random: StdRng::seed_from_u64(seed),
         };
@@ -251,9 +245,6 @@ impl Run {
     async fn reconnect_clients(&mut self) -> Checked {
         for number in 0..self.providers.len() {
             if self.providers[number].must_reconnect() {
-                if self.cluster.is_running(self.providers[number].node) {
-                    self.earliest_stop = Instant::now() + MOVED_RECORD_LIFETIME;
-                }
                 self.reconnect_provider(number).await?;
             }
         }

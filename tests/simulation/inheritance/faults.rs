@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::RngExt as _;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use super::client::{ApiVersion, Protocol, Read};
 use super::cluster::{Fault, NODES, wait_until};
@@ -99,7 +99,6 @@ impl Run {
 
     /// Stops a random node, and moves its gRPC clients.
     async fn stop_node(&mut self) -> Checked<usize> {
-        sleep_until(self.earliest_stop).await;
         let node = self.random.random_range(0..NODES);
         self.cluster.stop_node(node);
         for provider in self.providers.iter_mut().filter(|provider| provider.node == node) {

@@ -38,8 +38,8 @@ enum Event {
     Restore,
     /// Isolates a node until this time.
     Partition(u64),
-    /// The isolated node asks its clients to move.
-    Evacuate,
+    /// A node asks its clients to move.
+    Evacuate(u64),
 }
 
 struct Deployment {
@@ -50,6 +50,8 @@ struct Deployment {
     events: VecDeque<(u64, Event)>,
     /// The last time at which the set of connected nodes changed.
     disturbed_ms: u64,
+    /// The last time at which the process of a node ended.
+    crashed_ms: u64,
     /// The lead of list timestamps at the start of the run.
     inherited_lead_ms: u64,
     /// The node that has disconnected its clients, and is still connected to its peers.
@@ -86,6 +88,11 @@ fn plan_fault(seed: u64, random: &mut StdRng) -> VecDeque<(u64, Event)> {
                 ]);
             }
         }
+        1 if seed % 12 == 7 => {
+            let crash_ms = start_ms + random.random_range(500..4_000);
+            restart(&[1], crash_ms, random.random_range(1_000..70_000));
+            events.push_front((start_ms, Event::Evacuate(1)));
+        }
         1 => restart(&[1], start_ms, random.random_range(1_000..70_000)),
         2 => restart(&[1, 2], start_ms, random.random_range(20_000..120_000)),
         3 => restart(&[1, 2, 3], start_ms, 2_000),
@@ -94,7 +101,7 @@ fn plan_fault(seed: u64, random: &mut StdRng) -> VecDeque<(u64, Event)> {
             let until_ms = start_ms + random.random_range(25_000..80_000);
             events.extend([
                 (start_ms, Event::Partition(until_ms)),
-                (start_ms + 20_000, Event::Evacuate),
+                (start_ms + 20_000, Event::Evacuate(ISOLATED)),
             ]);
         }
     }
@@ -121,6 +128,7 @@ impl Deployment {
             consumers: cluster.services.iter().cloned().map(Consumer::new).collect(),
             events: plan_fault(seed, &mut cluster.random),
             disturbed_ms: 0,
+            crashed_ms: 0,
             inherited_lead_ms,
             stopping: None,
             cluster,
@@ -141,7 +149,7 @@ impl Deployment {
                     .cluster
                     .cut
                     .extend([1, 2].map(|id| ((id, ISOLATED), until_ms))),
-                Event::Evacuate => self.evacuate(ISOLATED),
+                Event::Evacuate(id) => self.evacuate(id),
             }
         }
     }
@@ -156,6 +164,7 @@ impl Deployment {
 
     fn crash(&mut self, id: u64, wiped: bool) {
         self.stopping = None;
+        self.crashed_ms = self.cluster.now_ms;
         self.cluster.crash(id, wiped);
         self.disconnect_workers(id);
     }
@@ -163,6 +172,7 @@ impl Deployment {
     fn evacuate(&mut self, id: u64) {
         for connection in self.disconnect_workers(id) {
             let (registry, now_ms) = self.registry(id);
+            registry.on_client_disconnected(now_ms, &connection);
             registry.retain_moved_instances(now_ms, &connection);
         }
     }

@@ -31,12 +31,8 @@ impl DistroSimulation {
             Isolation,
             Outage,
         ][(self.seed % 5) as usize];
-        for place in 0..16 {
+        for _ in 0..16 {
             self.new_client();
-            // An SDK that sends heartbeats to an isolated node is tested with real processes.
-            if [Isolation, Outage].contains(&fault) {
-                self.clients[place].transport = ClientTransport::Connected { to: None, next_ms: 0 };
-            }
         }
         self.advance_time(20_000);
         let start_ms = self.now_ms;

@@ -6,6 +6,8 @@ use crate::naming::View;
 /// The lead that bursts and restarts may add to list timestamps.
 const LEAD_MAX_MS: u64 = 5_000;
 const POLL_INTERVAL_MS: u64 = 10_000;
+/// The number of other clients that subscribe to a service just before the fault.
+const BURST_SUBSCRIPTIONS: usize = 3_000;
 
 pub(super) struct Consumer {
     service: ServiceKey,
@@ -57,6 +59,11 @@ impl Deployment {
         let time_ms = self.cluster.now_ms;
         let is_poll = time_ms >= consumer.accepted_ms + POLL_INTERVAL_MS;
         let (registry, now_ms) = self.registry(id);
+        if time_ms == FAULT_START_MS {
+            for _ in 0..BURST_SUBSCRIPTIONS {
+                registry.raise_timestamp(now_ms, &consumer.service);
+            }
+        }
         if is_poll {
             registry.refresh_timestamp(now_ms, &consumer.service);
         }

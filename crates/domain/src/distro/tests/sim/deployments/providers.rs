@@ -7,8 +7,10 @@ use crate::naming::{
     ISOLATION_SETTLE_MS, InstanceOverride, InstanceView, Metadata, SECOND_RECONNECT_WINDOW_MS, preserved,
 };
 
-/// Minimum time between two operations at one address. A node drops a superseded record within it.
-const SETTLE_MS: u64 = 4_000;
+/// Minimum time between two operations at one address. The checks of the first one begin within it.
+const SETTLE_MS: u64 = PROPAGATION_MS + 500;
+/// A connection that closes this soon after the end of a node may have been replaced by one to that node.
+const REPLACEMENT_MS: u64 = 300;
 /// The heartbeat timeouts of HTTP providers. They send two heartbeats in that time.
 const TIMEOUTS_MS: [u64; 3] = [4_000, 15_000, 170_000];
 /// The longest time for which a fault delays the timers of an HTTP instance: without a majority, and otherwise.
@@ -35,7 +37,7 @@ pub(super) struct Provider {
     has_died_silently: bool,
     /// Whether a worker has exited in a way that no node can tell from a second reconnect.
     may_seem_reconnecting: bool,
-    /// Whether a worker was killed before it had registered again. Its placeholder can be adopted for minutes.
+    /// Whether a worker was killed before it had registered again. Its placeholder stays for a grace period.
     has_abandoned_placeholder: bool,
 }
 
@@ -275,11 +277,12 @@ impl Deployment {
     fn may_seem_reconnecting(&self, index: usize, closed: &Connection) -> bool {
         let cluster = &self.cluster;
         let is_young = cluster.now_ms < closed.opened_ms + SECOND_RECONNECT_WINDOW_MS;
-        let is_complete = self.serving_nodes().len() == SIMULATED_NODE_COUNT as usize
-            && cluster.now_ms >= self.disturbed_ms + PROPAGATION_MS;
+        let has_silent_member = self.is_isolated(ISOLATED);
+        let has_node_just_ended =
+            closed.opened_ms < self.crashed_ms && cluster.now_ms < self.crashed_ms + REPLACEMENT_MS;
         let is_later = |at_ms: &&u64| **at_ms + PROPAGATION_MS >= closed.opened_ms;
         let has_later_connection = self.providers[index].connected_ms.iter().filter(is_later).count() > 1;
-        is_young && (!is_complete || has_later_connection)
+        is_young && (has_silent_member || has_node_just_ended || has_later_connection)
     }
 
     /// Gives all nodes the overrides of a provider, as the Raft log does.
@@ -336,16 +339,17 @@ impl Deployment {
             return (is_healthy && now_ms > self.latest_timeout_ms(provider)?)
                 .then_some("has outlasted its timeout");
         }
-        let may_stay = provider.has_abandoned_placeholder || self.may_await_reconnect(provider);
-        (provider.workers.is_empty() && !may_stay).then_some("has left, but is listed")
+        (provider.workers.is_empty() && !self.may_await_reconnect(provider))
+            .then_some("has left, but is listed")
     }
 
     /// A provider that seems to reconnect is kept for a grace period, which runs only on a node with a majority, and
     /// starts again if that node is lost.
     fn may_await_reconnect(&self, provider: &Provider) -> bool {
-        let since_ms = provider.changed_ms.max(self.disturbed_ms);
+        let ended_ms = provider.worker_ended_ms.unwrap_or_default();
+        let since_ms = ended_ms.max(self.disturbed_ms);
         let has_majority = self.cluster.nodes.values().filter(|node| node.up).count() > 1;
-        provider.may_seem_reconnecting
+        (provider.may_seem_reconnecting || provider.has_abandoned_placeholder)
             && (!has_majority || self.cluster.now_ms < since_ms + GRACE_PERIOD_MS + 2 * PROPAGATION_MS)
     }
 
