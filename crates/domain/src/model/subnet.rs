@@ -37,6 +37,11 @@ impl FromStr for Subnet {
 }
 
 impl Subnet {
+    /// Whether the range has only one address.
+    pub fn is_single_address(&self) -> bool {
+        self.0.prefix_len() == self.0.max_prefix_len()
+    }
+
     /// Returns whether the address is in the range.
     pub fn contains(&self, address: IpAddr) -> bool {
         match self.0 {

@@ -552,8 +552,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_NAMING_KEEP_LOST",
         "naming-keep-lost",
         "LIST",
-        "none",
-        "CIDR ranges of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If such a proxy fails, the \
+        "the single addresses in RNACOS_TRUSTED_PROXIES",
+        "CIDR ranges of the proxies in front of the gRPC port, such as `10.0.9.0/24`, or `none`. If such a proxy fails, the \
          instances registered through it are kept for up to 60 s while the clients reconnect. A proxy counts as failed \
          if all its connections, or a majority of at least 50, close at the same time. Otherwise, an instance behind \
          the proxy is removed 2 s after its connection closes.",

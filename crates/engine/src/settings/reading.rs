@@ -31,7 +31,7 @@ impl Settings {
         let storage = read_storage_settings(sources);
         let cluster = read_cluster_settings(sources, &network);
         let config = read_config_settings(sources);
-        let naming = read_naming_settings(sources);
+        let naming = read_naming_settings(sources, &network);
         let dns = dns::read(sources, &network);
         network.nonlocal_reason = exposure::find_nonlocal_reason(sources, &network, &cluster, dns.as_ref());
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
@@ -404,7 +404,14 @@ fn read_config_settings(sources: &mut Sources) -> Config {
     }
 }
 
-fn read_naming_settings(sources: &mut Sources) -> Naming {
+fn read_naming_settings(sources: &mut Sources, network: &Network) -> Naming {
+    let proxies = |text: &str| match text {
+        "none" => Ok(Vec::new()),
+        _ => value_parsers::parse_networks(text),
+    };
+    // A trusted range can also contain applications that connect directly, whose exits must not look like a proxy failure.
+    let mut single_proxies = network.trusted_proxies.clone();
+    single_proxies.retain(|proxy| proxy.is_single_address());
     let checks = |text: &str| match text.to_ascii_lowercase().as_str() {
         "off" => Ok(HealthChecks::Off),
         "tcp" => Ok(HealthChecks::Tcp),
@@ -429,8 +436,8 @@ fn read_naming_settings(sources: &mut Sources) -> Naming {
             )
             .unwrap_or_else(|| vec![1..=u16::MAX]),
         keep_lost: sources
-            .read_optional("RNACOS_NAMING_KEEP_LOST", value_parsers::parse_networks)
-            .unwrap_or_default(),
+            .read_optional("RNACOS_NAMING_KEEP_LOST", proxies)
+            .unwrap_or(single_proxies),
         keep_empty_services: sources.read_or_default(keep, value_parsers::parse_boolean, || true),
         metadata_max: sources.read_or_default("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
     }

@@ -571,3 +571,22 @@ fn misspelled_setting_or_unexpanded_secret_creates_no_cluster() {
         assert_eq!(refusal(name, value), None, "{name}");
     }
 }
+
+#[test]
+fn instances_are_kept_for_single_trusted_proxies_unless_set() {
+    let trusted = (
+        "RNACOS_TRUSTED_PROXIES",
+        "10.0.0.0/8,10.0.9.1,10.0.9.2/32,fd00::1,fd00::/64",
+    );
+    for (value, expected) in [
+        (None, &["10.0.9.1", "10.0.9.2", "fd00::1"][..]),
+        (Some("10.1.0.0/24"), &["10.1.0.0/24"]),
+        (Some("none"), &[]),
+    ] {
+        let mut pairs = vec![trusted];
+        pairs.extend(value.map(|value| ("RNACOS_NAMING_KEEP_LOST", value)));
+        let expected: Vec<domain::model::Subnet> =
+            expected.iter().map(|text| text.parse().unwrap()).collect();
+        assert_eq!(Settings::with(&pairs).unwrap().naming.keep_lost, expected);
+    }
+}

@@ -207,7 +207,6 @@ impl Environment {
             ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
             ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "10.77.0.254/32"),
             ("RNACOS_TRUSTED_PROXIES", "10.77.0.254/32"),
-            ("RNACOS_NAMING_KEEP_LOST", "10.77.0.254/32"),
         ];
         let layout = Layout {
             node_count: 3,
