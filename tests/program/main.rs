@@ -11,6 +11,7 @@ mod credential_leaks;
 mod dev;
 mod exposure;
 mod imported_administrators;
+mod isolated_heartbeats;
 mod kinds;
 mod log_output;
 mod logins;

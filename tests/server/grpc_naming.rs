@@ -259,7 +259,8 @@ async fn pushes_use_sdk_format_and_increasing_timestamps() {
                 "instanceHeartBeatInterval": 5_000, "instanceHeartBeatTimeOut": 15_000,
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
-    // Each additional subscription and each push has a new timestamp.
+    // A later subscription gets the current time, and each change a new timestamp.
+    tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     let again = subscriber.send_request(&subscribe_request("shop", "")).await;
     assert!(service_timestamp(&again.body) > last);
     last = service_timestamp(&again.body);

@@ -30,7 +30,8 @@ mod responsible_node;
 pub use membership::Membership;
 pub use message::{IncompleteRegistryStatus, Message, OriginDigest};
 pub use protocol::{
-    CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage, REREGISTRATION_WAIT_MS,
+    CLOCK_START_MS, Distro, DistroStats, ExitEvidence, GRACE_PERIOD_MS, OutgoingMessage,
+    REREGISTRATION_WAIT_MS,
 };
 pub use responsible_node::responsible_member;
 

@@ -15,6 +15,7 @@ mod replica;
 pub mod server_list;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use self::consistency::ConsistencyCheck;
@@ -105,11 +106,20 @@ impl Cluster {
         is_current.then_some(()).ok_or_else(use_another_node_error)
     }
 
-    /// True if the instances that register on this node may not reach the consumers on a majority of the nodes.
-    pub fn is_registry_isolated(&self) -> bool {
-        self.readiness.impairment().is_some()
-            && !self.peers.discovery.is_connected_to_majority()
-            && (self.readiness.is_lagging() || self.readiness.possibly_partitioned_for().is_some())
+    /// Checks that a heartbeat reaches the consumers on a majority of the nodes, if there can be one. An instance times out
+    /// on every node that its heartbeats do not reach.
+    ///
+    /// Call this after the heartbeat was counted, so that a client that knows only this node stays listed here.
+    ///
+    /// # Errors
+    /// The client should send its heartbeats to another node.
+    pub fn check_heartbeats_replicate(&self) -> Result<()> {
+        let may_have_better_node =
+            self.readiness.is_lagging() || self.readiness.may_majority_run_elsewhere.load(Relaxed);
+        if may_have_better_node && !self.peers.discovery.is_connected_to_majority() {
+            return Err(use_another_node_error());
+        }
+        Ok(())
     }
 
     /// Catches up with the leader after startup; see [`Readiness::run`].

@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use engine::cluster::{Call, CallReply, Credentials, ExpectedPeer, PeerClient};
+use engine::cluster::{Call, CallReply, Credentials, DialError, ExpectedPeer, PeerClient};
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::shutdown::Shutdown;
@@ -29,6 +29,9 @@ use engine::shutdown::Shutdown;
 /// Timeout for connecting to a member, and separately for its response. A query that the member forwards to its clients
 /// has a shorter timeout (`grpc`).
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Time within which a machine refuses a connection to a port on which no process listens.
+const REFUSAL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long a broadcast waits for members that are not connected. They are usually down.
 const UNCONNECTED_WAIT: Duration = Duration::from_secs(1);
@@ -393,11 +396,21 @@ impl PeerQuerier {
         self.discovery.reachable_members()
     }
 
-    pub(super) fn is_connected_to_all_members(&self) -> bool {
-        let connected = self.connected_member_ids();
+    /// The members whose processes have ended. Unlike those that are only silent, they serve no clients.
+    pub(super) async fn ended_members(&self) -> BTreeSet<u64> {
+        let candidates = self.discovery.possibly_ended_members();
         let status = self.consensus.status();
-        let mut members = status.raft.configuration.members.keys();
-        members.all(|id| connected.contains(&id.0))
+        let mut ended = BTreeSet::new();
+        for member in status.raft.configuration.members.values() {
+            if !candidates.contains(&member.id.0) {
+                continue;
+            }
+            let dialled = dial_member(&self.credentials, member, REFUSAL_TIMEOUT).await;
+            if dialled.is_err_and(|error| error.is_refusal()) {
+                ended.insert(member.id.0);
+            }
+        }
+        ended
     }
 
     /// Queries every other member and returns the responses, sorted by ID; `None` for a member that did not respond.
@@ -526,15 +539,21 @@ pub(super) async fn connect_to_member(
     member: &Member,
     within: Duration,
 ) -> Option<PeerClient> {
+    dial_member(credentials, member, within).await.ok()
+}
+
+async fn dial_member(
+    credentials: &Credentials,
+    member: &Member,
+    within: Duration,
+) -> Result<PeerClient, DialError> {
     let target = ExpectedPeer {
         cluster_id: credentials.identity.cluster_id,
         node_id: Some(member.id),
         incarnation: Some(member.incarnation),
         ..ExpectedPeer::default()
     };
-    PeerClient::connect(&member.address, credentials, target, within)
-        .await
-        .ok()
+    PeerClient::connect(&member.address, credentials, target, within).await
 }
 
 #[cfg(test)]

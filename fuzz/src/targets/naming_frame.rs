@@ -126,6 +126,7 @@ fn sample_deltas() -> Vec<RecordDelta> {
         instance: sample_instance(),
         healthy: true,
         settings_age_ms: 0,
+        is_superseded: false,
     };
     let bodies = [
         (Owner::Heartbeats, Some(live.clone())),

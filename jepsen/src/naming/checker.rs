@@ -28,7 +28,7 @@
 //!   pushed over one connection never decrease.
 //! - **Availability.** A running node responds to every registration, heartbeat, deregistration and list query within
 //!   the client's timeout, even during a partition. Exceptions: nodes that are stopping, starting or paused.
-//!   During a fault, a node may also reject a gRPC health check to make the client move.
+//!   During a fault, a node may also reject a heartbeat or a gRPC health check to make the client move.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -593,9 +593,13 @@ fn check_availability(record: &RunRecord, problems: &FaultPeriods, nodes: usize,
             *findings.isolated_requests.entry(asked.what).or_insert(0) += 1;
         }
         let recently = asked.asked.saturating_sub(QUIET_PERIOD);
-        let may_redirect = (asked.what, asked.way) == (RequestKind::Beat, ClientProtocol::Grpc)
+        let may_redirect = asked.what == RequestKind::Beat
             && problems.next_fault_free_start(recently, QUIET_PERIOD) != recently;
-        let is_redirect = |reason: &String| may_redirect && reason.contains(r#""errorCode":503"#);
+        let redirect = match asked.way {
+            ClientProtocol::Grpc => r#""errorCode":503"#,
+            ClientProtocol::Http => "this node is redirecting its clients",
+        };
+        let is_redirect = |reason: &String| may_redirect && reason.contains(redirect);
         if asked.wrong.as_ref().is_some_and(|reason| !is_redirect(reason)) {
             wrong.entry((asked.node, asked.what)).or_default().push(asked);
         }

@@ -58,6 +58,9 @@ pub struct Delta {
     /// How long before `stamp` the client registered the settings in `live`. 0.6 does not send it.
     #[prost(uint32, tag = "9")]
     pub settings_age_ms: u32,
+    /// The connection has closed, and the origin has seen a newer record of the instance. 0.9 does not send it.
+    #[prost(bool, tag = "10")]
+    pub superseded: bool,
     #[prost(oneof = "delta::Written", tags = "6, 7")]
     pub written: ::core::option::Option<delta::Written>,
 }

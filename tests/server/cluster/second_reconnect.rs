@@ -1,6 +1,6 @@
 //! A client that reconnects twice after a restart keeps its instance, and one that exits does not.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use proto::nacos::naming::{Instance, InstanceRequest};
 use rnacos::server::Tuning;
@@ -65,5 +65,41 @@ async fn second_reconnect_to_another_node_keeps_the_instance() {
     for node in 1..=3 {
         wait_until("the exit is noticed", async || !is_listed(&cluster, node).await).await;
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exit_is_told_from_a_second_reconnect_while_a_member_is_down() {
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let mut before = cluster.node(1).naming_client().await;
+    register(&mut before).await;
+    for node in 2..=3 {
+        wait_until("the instance is replicated", async || {
+            is_listed(&cluster, node).await
+        })
+        .await;
+    }
+    cluster.take_node(1).stop().await;
+
+    let mut first = cluster.node(2).naming_client().await;
+    register(&mut first).await;
+    let mut second = cluster.node(3).naming_client().await;
+    drop(first);
+    tokio::time::sleep(EXIT_CHECK).await;
+    for node in 2..=3 {
+        assert!(is_listed(&cluster, node).await, "node {node}");
+    }
+
+    register(&mut second).await;
+    drop(second);
+    let exited = Instant::now();
+    for node in 2..=3 {
+        wait_until("the exit is noticed", async || !is_listed(&cluster, node).await).await;
+    }
+    assert!(
+        exited.elapsed() < Duration::from_secs(5),
+        "{:?}",
+        exited.elapsed()
+    );
     cluster.stop().await;
 }

@@ -1,5 +1,6 @@
 //! The replication protocol between nodes, as a state machine without I/O.
 
+mod ended_members;
 mod fetch;
 mod lost_nodes;
 mod timestamps;
@@ -12,6 +13,8 @@ use crate::naming::{BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKe
 
 use super::membership::Membership;
 use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
+pub use ended_members::ExitEvidence;
+use ended_members::LostStream;
 use fetch::BucketFetch;
 use timestamps::ServiceTimestampOutbox;
 
@@ -147,6 +150,10 @@ pub struct Distro {
     last_contact_ms: BTreeMap<Origin, u64>,
     /// The runs whose stream was closed while they were responsive, as happens when a process ends.
     closed_runs: BTreeSet<Origin>,
+    /// By member. An entry stays when the member restarts, because the clients of the lost run may still be reconnecting.
+    lost_streams: BTreeMap<u64, LostStream>,
+    /// The last time at which a member was not connected, or this node waited for the clients of its previous run.
+    missed_clock_ms: Option<u64>,
     /// The latest runs whose instance records were dropped locally. These records are not accepted again from other
     /// nodes, which may drop them slightly later.
     dropped_runs: VecDeque<Origin>,
@@ -191,6 +198,8 @@ impl Distro {
             absent: BTreeMap::new(),
             last_contact_ms: BTreeMap::new(),
             closed_runs: BTreeSet::new(),
+            lost_streams: BTreeMap::new(),
+            missed_clock_ms: None,
             dropped_runs: VecDeque::new(),
             last_live_members: BTreeSet::from([local_origin.node]),
             verified_ms: now_ms,
@@ -219,6 +228,8 @@ impl Distro {
         self.membership.members.insert(self.local_origin.node);
         self.peers
             .retain(|peer, _| self.membership.members.contains(peer));
+        self.lost_streams
+            .retain(|member, _| self.membership.members.contains(member));
     }
 
     /// Ends the acknowledgement of new changes. Peers take it as proof that a new registration does not come from a
@@ -243,6 +254,11 @@ impl Distro {
     /// retained, like removals that a peer has not acknowledged.
     pub fn set_persisted_revision(&mut self, kept: Option<Revision>) {
         self.persisted_revision = kept;
+    }
+
+    /// True if a member with complete data has sent it, and with it the clocks of the running cluster.
+    pub fn has_loaded_from_peer(&self) -> bool {
+        self.loaded_from_peer
     }
 
     /// True while clients are the only source of instance data and still need time to register again.
@@ -353,9 +369,13 @@ impl Distro {
             if let Some(origin) = peer.origin {
                 let heard_ms = self.last_contact_ms.entry(origin).or_default();
                 *heard_ms = peer.last_received_ms.max(*heard_ms);
-                if self.polled_ms < peer.last_received_ms + 2 * HEARTBEAT_INTERVAL_MS {
+                let was_responsive = self.polled_ms < peer.last_received_ms + 2 * HEARTBEAT_INTERVAL_MS;
+                if was_responsive {
                     self.closed_runs.insert(origin);
                 }
+                let closed_ms = was_responsive.then_some(self.polled_ms);
+                self.lost_streams
+                    .insert(origin.node, LostStream { origin, closed_ms });
             }
             self.peer_lost = true;
             self.stamps.requeue_recently_sent();
@@ -379,6 +399,7 @@ impl Distro {
                 peer.reset_progress(self.local_origin, known_revision);
                 self.absent.remove(&origin);
                 self.closed_runs.remove(&origin);
+                self.review_lost_stream(now_ms, origin);
                 registry.set_reachable_origins(now_ms, &self.reachable_origins());
                 registry.on_peer_connected(now_ms, known_revision.is_none() && incomplete.is_none());
                 self.send_digests(now_ms, registry, from, false);
@@ -488,6 +509,7 @@ impl Distro {
         self.finish_loading_if_ready(now_ms, registry);
         self.wait_for_first_majority(now_ms, registry);
         registry.is_waiting_for_clients = self.is_waiting_for_clients(now_ms);
+        self.record_missed_clocks(now_ms);
         dead
     }
 
@@ -562,6 +584,7 @@ impl Distro {
 
     fn on_change_batch(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
         let origin = batch.origin;
+        let revision_before = registry.newest_revision();
         // The `Arc` of a received batch is not shared, so `unwrap_or_clone` does not copy the batch.
         let (known, resume) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
             // The peer may send further batches, but gets no confirmation of this one.
@@ -570,6 +593,11 @@ impl Distro {
             Err(BatchRejected::Gap { floor }) => (floor, true),
             Err(BatchRejected::Own) => return,
         };
+        // IMPORTANT: the records that the batch has superseded precede the acknowledgement. Without their mark, it would
+        // prove that they belong to other workers.
+        if registry.newest_revision() != revision_before {
+            self.send_changes(now_ms, registry, from, &mut Vec::new());
+        }
         self.enqueue(
             now_ms,
             from,

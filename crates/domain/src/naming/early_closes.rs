@@ -3,21 +3,25 @@
 //! An SDK can notice the loss of its node in two places, and then replaces its new connection after a few seconds. That
 //! looks like an exit, and the next registration can take 30 s. However, an SDK opens its next connection before it closes
 //! the previous one, possibly to another node. So the caller asks every member for an open connection from the same
-//! address. The client has exited only if all of them respond and none has one.
+//! address. The client has exited only if none has one (`Distro::find_exited`).
 //!
 //! - If the closed connection had *registered*, its records are retained like those of a client that was asked to move.
 //!   The caller releases them if the client has exited.
 //! - If it had *restored nothing yet*, placeholders still list its instances. The caller ends them if the client has
 //!   exited. Other applications at its address first get time to reconnect.
+//!
+//! The same question ends the wait for a client whose connection closed while this process was paused. It is asked when
+//! the grace period since the start of the pause has ended.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::Endpoint;
 
-use super::adoption::{ADOPTION_BATCH_SIZE, address_of_connection};
+use super::adoption::{ADOPTION_BATCH_SIZE, RECONNECT_WINDOW_MS, address_of_connection};
 use super::changelog::BUCKET_COUNT;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::record::{Owner, Record};
@@ -32,6 +36,10 @@ const RECONNECT_DELAY_MAX_MS: u64 = 15_000;
 const CHECK_DELAY_MS: u64 = 300;
 /// Time that the question may take to reach another member, in milliseconds. The age in it is too low by that much.
 const QUERY_DELAY_MAX_MS: u64 = 1_000;
+/// For how long the check of an early close is repeated, in milliseconds. A member that is starting does not respond.
+const CHECK_PERIOD_MS: u64 = 5_000;
+/// Time between two checks of one connection, in milliseconds.
+const RECHECK_DELAY_MS: u64 = 900;
 
 /// A closed connection whose client has either exited or reconnected again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,14 +48,55 @@ pub struct ClosedConnection {
     pub id: String,
     /// The highest age that the client's next connection can have, in milliseconds; `None` for any.
     pub age_ms: Option<u64>,
+    /// A member that has ended after this monotonic time may have had the client's next connection, and the client may
+    /// not have reconnected yet. Only the asking node knows this time.
+    #[serde(skip)]
+    pub(crate) replaced_ms: u64,
+}
+
+impl ClosedConnection {
+    /// The address that the connection came from.
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        address_of_connection(&self.id)?.parse().ok()
+    }
 }
 
 /// A retained connection that waits for its check. The times are monotonic, in milliseconds.
 #[derive(Debug)]
 pub(super) struct UncheckedConnection {
-    id: Arc<str>,
-    opened_ms: u64,
-    closed_ms: u64,
+    close: Close,
+    due_ms: u64,
+    /// The check is repeated until this time.
+    until_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Close {
+    /// The connection closed soon after a reconnect.
+    Early { opened_ms: u64, closed_ms: u64 },
+    /// The connection closed during a pause of this process, which began at this time.
+    DuringPause { paused_ms: u64 },
+}
+
+impl Close {
+    fn describe(self, now_ms: u64, id: &str) -> ClosedConnection {
+        let (age_ms, replaced_ms) = match self {
+            Close::Early { opened_ms, closed_ms } => {
+                let replaced_ms = opened_ms.max(closed_ms.saturating_sub(CHECK_DELAY_MS));
+                // Members add `QUERY_DELAY_MAX_MS` to the age, which would include the connections just before this one.
+                let age_ms = now_ms - replaced_ms.min(opened_ms + QUERY_DELAY_MAX_MS);
+                (age_ms, replaced_ms)
+            }
+            Close::DuringPause { paused_ms } => {
+                (now_ms - paused_ms, now_ms.saturating_sub(RECONNECT_DELAY_MAX_MS))
+            }
+        };
+        ClosedConnection {
+            id: id.to_owned(),
+            age_ms: Some(age_ms),
+            replaced_ms,
+        }
+    }
 }
 
 impl Registry {
@@ -72,24 +121,59 @@ impl Registry {
         }
 
         self.retain_for_reconnect_window(now_ms, connection);
-        self.reconnecting.unchecked.push_back(UncheckedConnection {
-            id: Arc::clone(connection),
-            opened_ms,
-            closed_ms: now_ms,
-        });
+        let unchecked = UncheckedConnection {
+            close: Close::Early {
+                opened_ms,
+                closed_ms: now_ms,
+            },
+            due_ms: now_ms + CHECK_DELAY_MS,
+            until_ms: now_ms + CHECK_PERIOD_MS,
+        };
+        self.reconnecting
+            .unchecked
+            .insert(Arc::clone(connection), unchecked);
         true
     }
 
-    /// Takes a batch of the retained connections that are due for their check.
+    /// Retains the instances of a connection that has closed since this process was paused at `paused_ms`. Its client has
+    /// been able to move since then, so the grace period does not start again.
+    pub fn retain_after_pause(&mut self, now_ms: u64, paused_ms: u64, connection: &Arc<str>) {
+        self.retain_moved_instances(now_ms, connection);
+        // The clients of a single node have had nowhere to go.
+        if self.is_single_node || self.instance_count_of_connection(connection) == 0 {
+            return;
+        }
+        let unchecked = UncheckedConnection {
+            close: Close::DuringPause { paused_ms },
+            due_ms: paused_ms + RECONNECT_WINDOW_MS,
+            until_ms: now_ms + RECONNECT_WINDOW_MS,
+        };
+        self.reconnecting
+            .unchecked
+            .insert(Arc::clone(connection), unchecked);
+    }
+
+    /// Returns a batch of the retained connections that are due for their check.
     pub fn take_retained_connections(&mut self, now_ms: u64) -> Vec<ClosedConnection> {
-        let is_due = |unchecked: &mut UncheckedConnection| unchecked.closed_ms + CHECK_DELAY_MS <= now_ms;
-        std::iter::from_fn(|| self.reconnecting.unchecked.pop_front_if(is_due))
-            .take(ADOPTION_BATCH_SIZE)
-            .map(|unchecked| ClosedConnection {
-                id: unchecked.id.to_string(),
-                age_ms: Some(now_ms - unchecked.opened_ms),
-            })
-            .collect()
+        let all_unchecked = &mut self.reconnecting.unchecked;
+        let due = all_unchecked
+            .iter_mut()
+            .filter(|(_, unchecked)| unchecked.due_ms <= now_ms);
+        let mut closed = Vec::new();
+        for (id, unchecked) in due.take(ADOPTION_BATCH_SIZE) {
+            unchecked.due_ms = now_ms + RECHECK_DELAY_MS;
+            closed.push(unchecked.close.describe(now_ms, id));
+        }
+        all_unchecked.retain(|_, unchecked| unchecked.due_ms <= unchecked.until_ms);
+        closed
+    }
+
+    /// Ends the checks of the early closes that a member has explained with a newer connection. After a pause, the checks
+    /// continue, because that connection counts only for as long as its client may restore its state.
+    pub(crate) fn on_clients_reconnected(&mut self, connections: &HashSet<String>) {
+        self.reconnecting.unchecked.retain(|id, unchecked| {
+            matches!(unchecked.close, Close::DuringPause { .. }) || !connections.contains(&**id)
+        });
     }
 
     /// Takes a batch of the connections that closed before they restored anything, and are due for their check.
@@ -113,6 +197,7 @@ impl Registry {
             closed.push(ClosedConnection {
                 id: id.to_string(),
                 age_ms: None,
+                replaced_ms: now_ms.saturating_sub(RECONNECT_DELAY_MAX_MS),
             });
         }
         closed

@@ -268,6 +268,7 @@ impl Registry {
                     instance,
                     healthy: false,
                     settings_age_ms,
+                    is_superseded: false,
                 };
                 self.write_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
                 self.isolated_timeouts.extend(self.is_isolated.then_some(id));

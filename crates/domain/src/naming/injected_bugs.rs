@@ -59,12 +59,16 @@ pub(crate) enum RegistryBug {
     ExitHidesReconnectingOwner,
     /// A stopping node confirms new registrations, so its own records seem to belong to other workers.
     StoppingNodeAcknowledges,
+    /// A node does not report that the client of a retained record has registered again.
+    SupersededRecordNotMarked,
+    /// A member whose process has ended counts as one that may have a client's next connection.
+    EndedMemberIsSilent,
 }
 
 impl RegistryBug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [RegistryBug; 27] = [
+    pub(crate) const ALL: [RegistryBug; 29] = [
         RegistryBug::TimestampsCanDecrease,
         RegistryBug::HeartbeatRenewsHiddenRecord,
         RegistryBug::TimerAllocatesTimestamp,
@@ -92,6 +96,8 @@ impl RegistryBug {
         RegistryBug::SecondReconnectEndsRegistration,
         RegistryBug::ExitHidesReconnectingOwner,
         RegistryBug::StoppingNodeAcknowledges,
+        RegistryBug::SupersededRecordNotMarked,
+        RegistryBug::EndedMemberIsSilent,
     ];
 }
 

@@ -10,7 +10,8 @@
 //!    the connection, or waits for the next heartbeat, and then writes the record again above the tombstone. If the
 //!    record loses its keeper before that, the exemption ends.
 //! 3. **A placeholder of another owner stays.** If its node had acknowledged the ending record before it was lost, both
-//!    connections were open at the same time. The tombstone is then placed below that placeholder.
+//!    connections were open at the same time. The tombstone is then placed below that placeholder. A node that knows
+//!    that its connection has closed marks the record as superseded before it acknowledges the newer one.
 //!
 //! A record that arrives after the tombstone is not exempt. Otherwise, a node that returns from a partition would list
 //! the providers that have exited meanwhile.
@@ -80,7 +81,7 @@ impl Registry {
         if record.origin == self.local_origin {
             return self.is_retained_for_reconnect(record);
         }
-        !self.reachable_origins.contains(&record.origin)
+        record.is_superseded() || !self.reachable_origins.contains(&record.origin)
     }
 
     /// Ends the registration of an owner on this node. The owner need not have a record here.
@@ -225,6 +226,7 @@ impl Registry {
             .unhidden_records()
             .filter(|record| record.owner != Owner::Heartbeats && record.owner != *owner)
             .filter(|record| self.is_placeholder(record) && entry.may_list_instead(record))
+            .filter(|record| !record.is_superseded())
             .filter(has_seen_ending)
             .map(|record| record.stamp)
             .min()

@@ -7,7 +7,7 @@
 //! registered it again. So is a record that this node has adopted from a lost node (`adoption`). A record that was
 //! already there long before the connection closed belongs to another worker, so the retained record is put above it.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
@@ -15,7 +15,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::adoption::{ADOPTION_BATCH_SIZE, RECONNECT_WINDOW_MS};
 use super::early_closes::UncheckedConnection;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
-use super::record::{Owner, Record, RecordKey};
+use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::Registry;
 use super::service::InstanceEntry;
 use super::timestamp::Timestamp;
@@ -39,9 +39,8 @@ pub(super) struct ReconnectTracker {
     retained: HashSet<Arc<str>>,
     /// The retained connections whose clients were asked to move.
     moved: HashMap<Arc<str>, MovedConnection>,
-    /// The retained connections whose clients may have reconnected twice, in the order in which they closed. Each of
-    /// them was among the tracked new connections, whose number is limited.
-    pub(super) unchecked: VecDeque<UncheckedConnection>,
+    /// The retained connections whose clients may have exited.
+    pub(super) unchecked: BTreeMap<Arc<str>, UncheckedConnection>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
@@ -128,7 +127,7 @@ impl Registry {
     }
 
     /// Drops all retained records whose clients have registered elsewhere, without their usual delay. Once this node is
-    /// gone, its peers would take them for those of other workers.
+    /// gone, they would last for the grace period.
     pub(crate) fn drop_superseded_records_now(&mut self, now_ms: u64) {
         for (service, endpoint) in std::mem::take(&mut self.reconnecting.superseded).into_keys() {
             self.remove_superseded_records(now_ms, &service, &endpoint);
@@ -181,6 +180,7 @@ impl Registry {
         let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
         if !has_more {
             self.reconnecting.retained.remove(connection);
+            self.reconnecting.unchecked.remove(connection);
         }
         has_more
     }
@@ -236,6 +236,25 @@ impl Registry {
             let place = (service.clone(), endpoint.clone());
             let due_ms = now_ms + SUPERSEDED_GRACE_MS;
             self.reconnecting.superseded.entry(place).or_insert(due_ms);
+            for owner in old {
+                self.mark_as_superseded(now_ms, service, endpoint, &owner);
+            }
+        }
+    }
+
+    /// If this node is lost before it has removed the record, its peers must not take it for that of another worker.
+    fn mark_as_superseded(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint, owner: &Owner) {
+        let record = self.local_record(service, endpoint, owner);
+        let Some(record) = record.filter(|record| !record.is_superseded()) else {
+            return;
+        };
+        let stamp = record.stamp;
+        let mut body = record.body.clone();
+        if let RecordBody::Live { is_superseded, .. } = &mut body
+            && !is_bug_enabled(RegistryBug::SupersededRecordNotMarked)
+        {
+            *is_superseded = true;
+            self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
         }
     }
 

@@ -59,6 +59,9 @@ pub enum RecordBody {
         /// How long before the record's timestamp the client registered `instance`, in milliseconds. It is 0 unless
         /// a heartbeat wrote the record. Unlike a second timestamp, it does not make the record larger.
         settings_age_ms: u32,
+        /// True if the connection has closed, and the origin has seen a newer record of the instance. It keeps this one
+        /// only until its peers have the newer one too.
+        is_superseded: bool,
     },
     /// A registration has ended. Hides the records of the instance that have a lower timestamp, unless they are
     /// [exempt](Record::is_exempt).
@@ -102,6 +105,17 @@ impl Record {
     /// True unless the instance record is a tombstone.
     pub fn is_live(&self) -> bool {
         matches!(self.body, RecordBody::Live { .. })
+    }
+
+    /// True if the origin is about to remove the record, because its client has registered again.
+    pub(super) fn is_superseded(&self) -> bool {
+        matches!(
+            self.body,
+            RecordBody::Live {
+                is_superseded: true,
+                ..
+            }
+        )
     }
 
     /// True for the tombstone of a deregistration over HTTP.
@@ -159,7 +173,7 @@ impl Record {
         }
     }
 
-    /// Hashes the replicated fields of the instance record, except those that 0.6 does not know.
+    /// Hashes the replicated fields of the instance record, except those that were added after 0.6.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.
         let mut bytes = Vec::with_capacity(DIGEST_BUFFER_BYTES);
@@ -236,6 +250,7 @@ mod tests {
             instance,
             healthy: true,
             settings_age_ms: 8,
+            is_superseded: true,
         };
         let live = record(Owner::Connection("17_1.2.3.4_5".into()), live);
         let tombstone = record(

@@ -319,6 +319,7 @@ impl Registry {
             instance,
             healthy,
             settings_age_ms: 0,
+            is_superseded: false,
         };
         let entry = self.instance_entry(service, endpoint);
         let highest = entry.map(InstanceEntry::highest_timestamp).unwrap_or_default();
@@ -429,6 +430,7 @@ impl Registry {
             instance,
             healthy: true,
             settings_age_ms: u32::try_from(age_ms).unwrap_or(u32::MAX),
+            is_superseded: false,
         };
         self.write_local_record(now_ms, service, endpoint, &Owner::Heartbeats, stamp, body);
         response

@@ -2,6 +2,9 @@
 //!
 //! A node saves a reading of its clocks now and then. After a restart, it continues as if they had kept running. So a
 //! crash adds no lead over the wall clock, and an existing lead keeps shrinking.
+//!
+//! The clocks of all members follow the one that is furthest ahead, and never go back. So a wall clock that is far ahead of
+//! the saved reading counts only once it is confirmed: a long downtime looks the same as a wrong clock.
 
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::timestamp::{LogicalTimes, Timestamp, at_half_speed};
@@ -16,6 +19,8 @@ const TOLERANCE_MS: u64 = 500;
 /// How far ahead of the clock for lists a reading is saved while that clock has a lead, in milliseconds. The wall clock
 /// then covers nothing, so this must cover the changes until the next save.
 const LEAD_MARGIN_MS: u64 = 1_000;
+/// A longer downtime than this must be confirmed, in milliseconds. The instances of the previous run have expired by then.
+const TRUSTED_DOWNTIME_MAX_MS: u64 = 600_000;
 /// The margin for a backup of 0.6 or 0.7, where each later crash may have added a minute, in milliseconds.
 const CRASH_MARGIN_MS: u64 = 600_000;
 /// The margin for a backup that does not record a lead, in milliseconds.
@@ -66,6 +71,17 @@ impl SavedClocks {
         }
     }
 
+    /// The times at which the clocks continue until `wall_ms` is confirmed; `None` if it needs no confirmation.
+    pub fn resume_unconfirmed(&self, wall_ms: u64) -> Option<LogicalTimes> {
+        let downtime_ms = self.resume(wall_ms).records.0.saturating_sub(self.lists.0);
+        // The confirmed wall clock covers the unsaved period, except by as much as the clocks were ahead of it.
+        let uncovered_ms = self.records_ahead_ms.min(UNSAVED_PERIOD_MAX_MS);
+        (downtime_ms > TRUSTED_DOWNTIME_MAX_MS).then_some(LogicalTimes {
+            lists: Timestamp(self.lists.0.saturating_add(uncovered_ms)),
+            records: self.lists,
+        })
+    }
+
     /// Whether the clocks must be saved again, because this reading is old or no longer predicts them.
     pub fn is_outdated(&self, times: LogicalTimes, wall_ms: u64) -> bool {
         let predicted = self.resume(wall_ms);
@@ -77,7 +93,9 @@ impl SavedClocks {
             .saturating_sub(wall_ms)
             .abs_diff(self.records_ahead_ms)
             > TOLERANCE_MS;
-        wall_ms.abs_diff(self.saved_ms) >= SAVE_INTERVAL_MS || is_margin_used || has_offset_changed
+        let has_jumped = times.lists.0.saturating_sub(self.lists.0) > UNSAVED_PERIOD_MAX_MS;
+        let is_old = wall_ms.abs_diff(self.saved_ms) >= SAVE_INTERVAL_MS;
+        is_old || is_margin_used || has_offset_changed || has_jumped
     }
 }
 

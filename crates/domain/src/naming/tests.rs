@@ -287,7 +287,17 @@ fn service_timestamp_increases_with_every_change() {
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
     }
-    assert!(registry.raise_timestamp(0, &service("s")) > last);
+}
+
+#[test]
+fn subscriptions_raise_the_timestamp_to_the_current_time_and_no_further() {
+    let mut registry = registry(LOCAL_ORIGIN);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
+    let now = registry.logical_times(100).lists;
+    for _ in 0..3_000 {
+        registry.raise_timestamp(100, &service("s"));
+    }
+    assert_eq!(instance_list_timestamp(&registry, "s"), now);
 }
 
 #[test]

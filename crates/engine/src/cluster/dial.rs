@@ -138,6 +138,13 @@ pub enum DialError {
     },
 }
 
+impl DialError {
+    /// Whether the machine has responded that no process listens at the address.
+    pub fn is_refusal(&self) -> bool {
+        matches!(self, DialError::Connect { source, .. } if source.kind() == io::ErrorKind::ConnectionRefused)
+    }
+}
+
 /// A connection on which both sides have authenticated.
 pub(super) struct PeerConnection {
     /// Handle for opening streams on the connection.

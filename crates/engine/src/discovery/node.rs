@@ -1,11 +1,13 @@
 //! This node's registry and its lock.
 
+mod ended_members;
 mod operations;
 mod pauses;
 mod readiness;
 mod responsibility;
 mod restart_info;
 mod timers;
+mod wall_clock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -86,6 +88,8 @@ pub struct Discovery {
     ticked_ms: AtomicU64,
     /// When the last pause that makes clients reconnect ended, in monotonic milliseconds.
     resumed_ms: AtomicU64,
+    /// When that pause began, in monotonic milliseconds.
+    paused_ms: AtomicU64,
     /// When the last pause that makes clients give up a write ended, in monotonic milliseconds.
     write_pause_ended_ms: AtomicU64,
     /// Streams to peers; set once the cluster is running.
@@ -114,6 +118,8 @@ pub(super) struct DiscoveryState {
     pub(super) response_cache: ResponseCache,
     pub(super) row_load_state: NamingLoadState,
     swept_ms: u64,
+    /// False while the clocks of the registry follow only their saved reading, and those of the peers.
+    is_wall_clock_trusted: bool,
     pub(super) last_known: SavedRecords,
     /// True once all instance records that were saved before the restart are back in the registry.
     pub(super) records_restored: bool,
@@ -167,13 +173,14 @@ impl Discovery {
         let PreviousRun {
             watermark,
             mut times,
+            is_wall_clock_trusted,
+            boot,
             expects_clients,
             downtime_ms,
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // The first list timestamp differs from that of every earlier run.
-            boot: times.lists.0,
+            boot,
         };
         let members = Membership::default();
         let mut distro = Distro::new(me, members.clone(), CLOCK_START_MS);
@@ -200,6 +207,7 @@ impl Discovery {
                 response_cache,
                 row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
+                is_wall_clock_trusted,
                 last_known,
                 records_restored: false,
                 sweeps: 0,
@@ -217,6 +225,7 @@ impl Discovery {
             capacity: parts.capacity,
             node: me.node,
             resumed_ms: AtomicU64::new(0),
+            paused_ms: AtomicU64::new(0),
             write_pause_ended_ms: AtomicU64::new(0),
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),

@@ -74,8 +74,8 @@ impl Discovery {
     }
 
     /// Returns the first response to a new subscriber, and the version of its list;
-    /// `None` for an unknown service. The timestamp in the response is raised above any that the subscriber may have
-    /// received from another node.
+    /// `None` for an unknown service. The timestamp in the response is raised to the current time, because the subscriber may have
+    /// received a higher one from another node.
     pub fn initial_response(
         &self,
         service: &ServiceKey,
@@ -92,6 +92,16 @@ impl Discovery {
             (content.is_some().then(|| source.version(content)), found)
         };
         (state, self.render_if_quick(found))
+    }
+
+    /// Whether a subscriber may have come from another member.
+    pub fn has_other_members(&self) -> bool {
+        !self.lock().is_single_node()
+    }
+
+    /// Whether a subscriber may have a list timestamp that this node has never learned.
+    pub fn has_recently_missed_clock(&self) -> bool {
+        self.lock().distro.has_recently_missed_clock(self.now_ms())
     }
 
     /// Makes the following pushes of a service contain all its changes so far. Returns the size of its previous list, or

@@ -13,6 +13,7 @@ use storage::{Watermark, WatermarkFile};
 use domain::naming::{Filter, Instance, RecordBody, RegistryEvent, ReplicatedNamingValue, StoredInstance};
 
 mod scaling;
+mod wall_clock;
 
 fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -137,7 +138,8 @@ async fn responses_are_cached_until_service_changes() {
     let name =
         |response: &[u8]| serde_json::from_slice::<serde_json::Value>(response).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
-    // A new subscriber gets the same response with a higher timestamp.
+    // A new subscriber gets the same response with the current timestamp.
+    tokio::time::advance(Duration::from_millis(10)).await;
     let raised = node
         .initial_response(&service_key(), &filter, ResponseFormat::Http)
         .1
@@ -185,8 +187,8 @@ async fn unused_responses_are_evicted() {
     running.abort();
 }
 
-#[test]
-fn client_supplied_strings_do_not_affect_timestamp() {
+#[tokio::test(start_paused = true)]
+async fn client_supplied_strings_do_not_affect_timestamp() {
     let dir = tempfile::tempdir().unwrap();
     let node = open_discovery(dir.path());
     let metadata = [("lastRefTime", "1"), ("x\"lastRefTime\":", "2")];
@@ -201,6 +203,7 @@ fn client_supplied_strings_do_not_affect_timestamp() {
     let first = node
         .query(&service_key(), &Filter::default(), ResponseFormat::Http)
         .into_bytes();
+    tokio::time::advance(Duration::from_millis(10)).await;
     let raised = node
         .initial_response(&service_key(), &Filter::default(), ResponseFormat::Http)
         .1

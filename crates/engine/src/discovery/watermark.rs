@@ -12,6 +12,10 @@ pub(super) struct PreviousRun {
     pub(super) watermark: TimestampWatermark,
     /// The times at which the clocks continue.
     pub(super) times: LogicalTimes,
+    /// False if `times` do not follow the wall clock yet.
+    pub(super) is_wall_clock_trusted: bool,
+    /// A number that differs from that of every earlier run.
+    pub(super) boot: u64,
     /// True if clients that were registered before the restart are expected to register again.
     pub(super) expects_clients: bool,
     /// Wall-clock time since the previous process stopped, in milliseconds, accurate to a minute.
@@ -67,7 +71,9 @@ impl TimestampWatermark {
             lists: Timestamp(last.reserved),
             records_ahead_ms: last.ahead_ms,
         };
-        let times = saved.resume(wall_ms);
+        let resumed = saved.resume(wall_ms);
+        let unconfirmed = saved.resume_unconfirmed(wall_ms);
+        let times = unconfirmed.unwrap_or(resumed);
         let mut watermark = TimestampWatermark {
             file,
             saved: SavedClocks::default(),
@@ -89,6 +95,8 @@ impl TimestampWatermark {
         Ok(PreviousRun {
             watermark,
             times,
+            is_wall_clock_trusted: unconfirmed.is_none(),
+            boot: resumed.lists.0,
             expects_clients: last.in_use,
             downtime_ms: wall_ms.saturating_sub(stopped_ms),
         })
@@ -149,7 +157,13 @@ mod tests {
     fn crashes_add_no_lead() {
         let dir = tempfile::tempdir().unwrap();
         let file = WatermarkFile::in_directory(dir.path());
-        let mut previous = Timestamp::default();
+        let mut previous = Timestamp(wall_ms());
+        file.store(Watermark {
+            reserved: previous.0 + 1,
+            in_use: false,
+            ahead_ms: 0,
+        })
+        .unwrap();
         for _ in 0..10 {
             let run = TimestampWatermark::open(file.clone(), wall_ms()).unwrap();
             assert!(run.times.lists > previous);

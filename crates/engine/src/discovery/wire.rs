@@ -348,6 +348,10 @@ fn delta_to_wire(delta: &RecordDelta) -> pb::Delta {
             Some((_, RecordBody::Live { settings_age_ms, .. })) => settings_age_ms,
             _ => 0,
         },
+        superseded: match delta.written {
+            Some((_, RecordBody::Live { is_superseded, .. })) => is_superseded,
+            _ => false,
+        },
         written: delta.written.as_ref().map(|(_, body)| match body {
             RecordBody::Live {
                 instance, healthy, ..
@@ -422,6 +426,7 @@ fn delta_from_wire(
                 instance,
                 healthy,
                 settings_age_ms: delta.settings_age_ms,
+                is_superseded: delta.superseded,
             })
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone {

@@ -175,6 +175,7 @@ fn heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let caller = call.caller();
     call.reply_async(async move {
         services.ai.mcp.heartbeat(&program, &caller).await?;
+        services.cluster.check_heartbeats_replicate()?;
         Ok(heartbeat_timing())
     })
 }

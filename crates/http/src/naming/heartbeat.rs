@@ -19,7 +19,6 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Instance, InstanceKind, Metadata};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
-use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::naming::NewInstance;
 
 #[rustfmt::skip]
@@ -66,9 +65,6 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Counts a heartbeat, and returns the heartbeat interval of a known instance.
-///
-/// An instance times out on every node that its heartbeats do not reach. So a node that may not reach the others counts
-/// the heartbeat and then fails, if that makes the sender try the next node.
 pub(super) fn count_heartbeat(
     call: &Call<'_>,
     service: ServiceKey,
@@ -77,20 +73,14 @@ pub(super) fn count_heartbeat(
 ) -> impl Future<Output = Result<Option<u64>>> + Send + use<> {
     let services = Arc::clone(call.services);
     let allows_failover = allows_failover(call);
-    // This SDK sends each heartbeat to a random node, and to the next one after an error.
-    let should_pass_on = services.cluster.is_registry_isolated()
-        && call
-            .request
-            .header("user-agent")
-            .is_some_and(|agent| agent.starts_with("Nacos-Java-Client:v1."));
     async move {
         let interval_ms = services
             .naming
             .registry
             .heartbeat(service, endpoint, full)
             .await?;
-        if should_pass_on && interval_ms.is_some() {
-            return Err(use_another_node_error());
+        if interval_ms.is_some() {
+            services.cluster.check_heartbeats_replicate()?;
         }
         if allows_failover {
             Box::pin(services.cluster.check_current(false)).await?;

@@ -86,6 +86,8 @@ pub struct Readiness {
     staleness_changed: Notify,
     /// Since when this node has been isolated while a majority may exist without it.
     partitioned_since: Mutex<Option<Instant>>,
+    /// Like `partitioned_since`, but voters whose processes have ended do not count toward that majority.
+    pub(crate) may_majority_run_elsewhere: AtomicBool,
     /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
     /// Whether this node is behind, and knows a current peer through which it can read.

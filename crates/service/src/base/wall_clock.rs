@@ -130,6 +130,13 @@ impl WallClock {
         self.check().cluster_ms.unwrap_or_else(clock::wall_ms)
     }
 
+    /// Unix time in milliseconds, if a majority of the voters agrees on it now.
+    pub(crate) fn majority_now_ms(&self) -> Option<i64> {
+        let check = self.check();
+        let is_agreed = matches!(check.status, ClockStatus::Confirmed | ClockStatus::Wrong(_));
+        check.cluster_ms.filter(|_| is_agreed)
+    }
+
     /// Whether a time has passed according to the cluster; `None` if only a doubtful local clock says so. In the usual
     /// case, a future time and a correct clock, this takes no lock.
     pub(crate) fn has_passed(&self, time_ms: i64) -> Option<bool> {

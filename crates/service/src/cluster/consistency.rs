@@ -138,6 +138,8 @@ impl Cluster {
             let (current, off_duty) = classify_peers(&responses);
             self.update_duties(&mut replica, current, off_duty).await;
             self.update_partition_timer(leaderless_peers(&responses));
+            self.update_heartbeat_redirection(leaderless_peers(&responses))
+                .await;
             self.notices
                 .access
                 .set_protected_peers(protected_peers(&responses));
@@ -194,6 +196,9 @@ impl Cluster {
         skew.record_round(responses.iter().filter_map(|(node, it)| Some((*node, it.clock?))));
         self.clock()
             .record(responses.iter().map(|(node, response)| (*node, response.reading)));
+        if let Some(now_ms) = self.clock().majority_now_ms() {
+            self.peers.discovery.confirm_wall_clock(now_ms);
+        }
     }
 
     fn store_comparison(&self, found: &ComparisonResult) {

@@ -165,6 +165,20 @@ impl Cluster {
         );
     }
 
+    /// Decides whether heartbeats fail. Call this after [`Cluster::update_partition_timer`].
+    pub(super) async fn update_heartbeat_redirection(&self, mut excluded: BTreeSet<NodeId>) {
+        let mut may_run_elsewhere = self.readiness.possibly_partitioned_for().is_some();
+        if may_run_elsewhere {
+            excluded.extend(self.peers.ended_members().await.into_iter().map(NodeId));
+            let status = self.log.consensus().status();
+            excluded.insert(status.identity.id);
+            may_run_elsewhere = may_have_majority(&status.raft.configuration.voters, &excluded);
+        }
+        self.readiness
+            .may_majority_run_elsewhere
+            .store(may_run_elsewhere, Relaxed);
+    }
+
     fn update_replica_state(&self, monitor: &mut ReplicaMonitor, best_peer: Option<CurrentPeer>) {
         let best_peer = best_peer.map(|peer| (peer.id, peer.applied));
         if injected_bugs::is_enabled(ServerBug::NeverLagging) {

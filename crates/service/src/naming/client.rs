@@ -3,6 +3,7 @@
 
 mod denied_subscriptions;
 mod registrations;
+mod repeated_lists;
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
+pub(super) use self::repeated_lists::ListRepeats;
 use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
 use crate::base::injected_bugs;
@@ -136,6 +138,10 @@ impl Subscribers {
 
     /// Records that a connection has closed for which [`Subscribers::on_client_connected`] was called.
     pub fn on_client_disconnected(&self, id: &str) {
+        // A stopping node closes the connections itself, so their clients must not seem to have exited.
+        if self.stopping.has_begun() {
+            return;
+        }
         self.registry
             .discovery
             .update_registry(|registry, now_ms| registry.on_client_disconnected(now_ms, id));
@@ -338,7 +344,10 @@ impl NamingClient {
         if self.stopping.has_begun() || injected_bugs::keeps_dead_instances() {
             return;
         }
-        if self.is_moving() {
+        if let Some(paused_ms) = self.discovery.recent_pause_start_ms() {
+            self.discovery
+                .update_registry(|registry, now_ms| registry.retain_after_pause(now_ms, paused_ms, &self.id))
+        } else if self.is_moving() {
             self.discovery
                 .update_registry(|registry, now_ms| registry.retain_moved_instances(now_ms, &self.id))
         } else {

@@ -2,13 +2,14 @@
 //!
 //! `domain::naming` decides which connections need this check, and explains why.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::ServiceRegistry;
 use crate::base::dependencies::SharedDependencies;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
+use domain::distro::ExitEvidence;
+use domain::model::Subnet;
 use domain::naming::{ClosedConnection, Registry};
 use engine::discovery::Discovery;
 
@@ -20,6 +21,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub struct EarlyCloses {
     discovery: Arc<Discovery>,
     peers: PeerQuerier,
+    /// The addresses that the settings name as proxies.
+    proxies: Vec<Subnet>,
 }
 
 impl EarlyCloses {
@@ -28,6 +31,7 @@ impl EarlyCloses {
         EarlyCloses {
             discovery: Arc::clone(&registry.discovery),
             peers: shared.peers.clone(),
+            proxies: [&shared.node.trusted.proxies[..], &registry.settings.keep_lost].concat(),
         }
     }
 
@@ -71,25 +75,27 @@ impl EarlyCloses {
         }
     }
 
-    /// Returns the connections whose clients no member has seen again. Any client may be on a member that does not
-    /// respond.
+    /// Returns the connections whose clients no member has seen again.
     async fn find_exited(&self, closed: Vec<ClosedConnection>) -> Vec<Arc<str>> {
-        if closed.is_empty() || !self.peers.is_connected_to_all_members() {
+        if closed.is_empty() || self.discovery.has_silent_member() {
             return Vec::new();
         }
-        let mut reconnected = HashSet::<String>::new();
-        let question = PeerQuery::Reconnected(closed.clone());
-        for (_, response) in self.peers.query::<Vec<String>>(&question).await {
-            let Some(ids) = response else {
-                return Vec::new();
-            };
-            reconnected.extend(ids);
-        }
-        reconnected.extend(self.find_reconnected_locally(&closed));
+        let mut evidence = ExitEvidence {
+            ended: self.peers.ended_members().await,
+            ..ExitEvidence::default()
+        };
 
-        let exited = closed
-            .into_iter()
-            .filter(|closed| !reconnected.contains(&closed.id));
-        exited.map(|closed| closed.id.into()).collect()
+        let question = PeerQuery::Reconnected(closed.clone());
+        let responses = self
+            .peers
+            .query_selected::<Vec<String>>(&question, |member| !evidence.ended.contains(&member.id.0))
+            .await;
+        for (member, response) in responses {
+            if let Some(ids) = response {
+                evidence.responded.insert(member.id.0);
+                evidence.reconnected.extend(ids);
+            }
+        }
+        self.discovery.find_exited(&closed, evidence, &self.proxies)
     }
 }

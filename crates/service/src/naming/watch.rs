@@ -7,7 +7,7 @@
 //!   changed service and receives the current lists later.
 //! - A connection carries one large list at a time. The next one is built after the acknowledgement.
 //! - An instance list that the client already has, from a response or from a push that covered several changes, is not
-//!   pushed.
+//!   pushed. Only the lists of a new connection are repeated, because its client may have ignored them.
 //! - During a subscription storm, the pushes to a client are sent in batches, so that they share a system call and
 //!   superseded lists are skipped.
 //! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.
@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use tokio::time::Instant;
 
-use super::client::NamingClient;
+use super::client::{ListRepeats, NamingClient};
 use super::subscribers::Subscribers;
 use domain::model::ServiceKey;
 use domain::naming::Timestamp;
@@ -103,12 +103,19 @@ async fn run_push_loop(
     let marks = &client.watcher().marks;
     // While this deadline is set, changes accumulate without waking the push task, and nothing is sent.
     let mut batch_deadline = None;
+    let mut repeats = ListRepeats::new(client);
     loop {
+        // The acknowledgement of an earlier push would cancel the repetition.
+        let mut repeat_deadline = None;
+        if in_flight.pushes.count() == 0 {
+            repeats.repeat_if_due(client, clock::now());
+            repeat_deadline = repeats.deadline(client);
+        }
         if batch_deadline.is_none() {
             send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push).await;
             retried.fetch_add(outbox.take_retry_count(), Relaxed);
         }
-        let deadline = batch_deadline.or(outbox.next_deadline());
+        let deadline = batch_deadline.or(outbox.next_deadline().into_iter().chain(repeat_deadline).min());
         tokio::select! {
             changes = marks.wait_for_changes(), if batch_deadline.is_none() => {
                 enqueue_changes(client, changes, &mut outbox);

@@ -431,6 +431,9 @@ fn only_unavailable_nodes_may_fail_to_respond() {
     };
     with(RunRecordBuilder::new(), Some("500")).assert_fails("unavailable");
     with(alone(), Some("500")).assert_fails("unavailable");
+    let redirect = Some("503 this node is redirecting its clients; retry on another node");
+    with(alone(), redirect).assert_passes();
+    with(RunRecordBuilder::new(), redirect).assert_fails("unavailable");
     with(
         RunRecordBuilder::new().with_outage(Outage::Paused(1), 4500, 5500),
         Some("500"),

@@ -19,6 +19,8 @@ const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
 /// Maximum number of timestamps resent at a time to members that were disconnected when the timestamps
 /// changed.
 const TIMESTAMPS_RESENT_MAX: usize = 8 * TIMESTAMPS_PER_MESSAGE_MAX;
+/// For how long consumers may arrive with the timestamps of a run whose clock this node has missed, in milliseconds.
+const MISSED_CLOCK_PERIOD_MS: u64 = 60_000;
 
 /// Service timestamps that have not been delivered to all peers yet.
 #[derive(Debug)]
@@ -85,6 +87,18 @@ impl ServiceTimestampOutbox {
 }
 
 impl Distro {
+    /// Whether a consumer may have a list timestamp that this node has never learned.
+    pub fn has_recently_missed_clock(&self, now_ms: u64) -> bool {
+        self.missed_clock_ms
+            .is_some_and(|missed_ms| now_ms < missed_ms + MISSED_CLOCK_PERIOD_MS)
+    }
+
+    pub(super) fn record_missed_clocks(&mut self, now_ms: u64) {
+        if self.live_members().count() < self.membership.count() || self.is_waiting_for_clients(now_ms) {
+            self.missed_clock_ms = Some(now_ms);
+        }
+    }
+
     /// Sends new service timestamps to all peers, so that no other node assigns a lower timestamp to a later change of
     /// the same service.
     pub(super) fn send_timestamps(&mut self, now_ms: u64, registry: &mut Registry) {

@@ -1,5 +1,7 @@
 //! Deterministic replication tests on small clusters, with explicit message delivery.
 
+mod exits;
+
 use std::collections::BTreeMap;
 
 use crate::distro::{

@@ -26,7 +26,8 @@ use crate::naming::{
 };
 
 use crate::distro::{
-    CLOCK_START_MS, Distro, Message, OutgoingMessage, REREGISTRATION_WAIT_MS, responsible_member,
+    CLOCK_START_MS, Distro, ExitEvidence, Message, OutgoingMessage, REREGISTRATION_WAIT_MS,
+    responsible_member,
 };
 
 const SIMULATED_NODE_COUNT: u64 = 3;
@@ -340,19 +341,29 @@ impl DistroSimulation {
         registry.end_placeholders_of_exited(now_ms, &unused, 0);
     }
 
-    fn find_exited(&self, id: u64, closed: &[ClosedConnection]) -> Vec<Arc<str>> {
-        let is_connected_to_all = self.nodes[&id].distro.live_members().count() == self.nodes.len();
-        let responds = |other: &u64| self.can_nodes_communicate(id, *other);
-        if closed.is_empty() || !is_connected_to_all || !self.nodes.keys().all(responds) {
+    fn find_exited(&mut self, id: u64, closed: &[ClosedConnection]) -> Vec<Arc<str>> {
+        if closed.is_empty() {
             return Vec::new();
         }
-        let reconnected: Vec<String> = self
-            .nodes
-            .iter()
-            .flat_map(|(other, node)| node.registry.find_reconnected(self.node_time_ms(*other), closed))
-            .collect();
-        let exited = closed.iter().filter(|closed| !reconnected.contains(&closed.id));
-        exited.map(|closed| closed.id.as_str().into()).collect()
+        let mut evidence = ExitEvidence {
+            ended: self.nodes[&id].distro.possibly_ended_members(),
+            ..ExitEvidence::default()
+        };
+        let refuses =
+            |other: &u64| !self.nodes[other].up && !self.cut.contains_key(&ordered_node_pair(id, *other));
+        evidence.ended.retain(refuses);
+        for (other, node) in &self.nodes {
+            if *other != id && self.can_nodes_communicate(id, *other) {
+                evidence.responded.insert(*other);
+                let found = node.registry.find_reconnected(self.node_time_ms(*other), closed);
+                evidence.reconnected.extend(found);
+            }
+        }
+
+        let now_ms = self.node_time_ms(id);
+        let node = self.nodes.get_mut(&id).expect("a node");
+        node.distro
+            .find_exited(now_ms, &mut node.registry, closed, evidence, &[])
     }
 
     fn send_outgoing_messages(&mut self, id: u64) {
@@ -587,8 +598,11 @@ impl DistroSimulation {
                     "seed {}: {endpoint} does not see at node {id} that node {handler} has registered it",
                     self.seed
                 );
+                // A node that cannot replicate the heartbeat fails it, and the client tries another node.
+                let has_failed = !self.nodes[&id].distro.is_connected_to_majority();
+                let next_ms = if has_failed { now } else { now + 5_000 };
                 let client = &mut self.clients[place];
-                client.transport = ClientTransport::Heartbeats { next_ms: now + 5_000 };
+                client.transport = ClientTransport::Heartbeats { next_ms };
                 client.known_since.get_or_insert(now);
             }
             ClientTransport::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {

@@ -67,16 +67,10 @@ impl Registry {
         self.clocks.records.observe(now_ms, asked);
     }
 
-    /// Raises the timestamp of a service for a new subscriber, because the subscriber may already have received a
-    /// higher timestamp from another node.
-    pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) -> Timestamp {
-        match self.services.get_mut(service) {
-            Some(service) => {
-                service.stamp = self.clocks.next_list_timestamp(now_ms, service.stamp);
-                service.stamp
-            }
-            None => self.clocks.next_list_timestamp(now_ms, Timestamp::default()),
-        }
+    /// Raises the timestamp of a service to the current time, because a new subscriber may have received a higher one
+    /// from another node. It adds nothing for each subscriber, or a burst would put this node ahead of the others.
+    pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) {
+        self.refresh_timestamp_below(now_ms, service, self.clocks.list_time(now_ms));
     }
 
     /// The lowest timestamp that the response to a query may have.

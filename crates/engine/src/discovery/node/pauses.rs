@@ -28,9 +28,19 @@ impl Discovery {
 
     /// Whether this process has just resumed from a pause that makes clients reconnect.
     pub fn has_just_resumed(&self) -> bool {
+        self.recent_pause_start_ms().is_some()
+    }
+
+    /// The monotonic time at which the pause began, if this process [has just resumed](Discovery::has_just_resumed).
+    pub fn recent_pause_start_ms(&self) -> Option<u64> {
+        // IMPORTANT: read the last tick first. `record_tick` stores it after the times of the pause.
+        let ticked_ms = self.ticked_ms.load(Ordering::Acquire);
         let now_ms = self.now_ms();
-        self.since_last_tick_ms(now_ms) > CLIENT_TIMEOUT_MS
-            || now_ms < self.resumed_ms.load(Ordering::Acquire) + RESUMPTION_MS
+        if now_ms.saturating_sub(ticked_ms) > CLIENT_TIMEOUT_MS {
+            return Some(ticked_ms);
+        }
+        let is_recent = now_ms < self.resumed_ms.load(Ordering::Acquire) + RESUMPTION_MS;
+        is_recent.then(|| self.paused_ms.load(Ordering::Acquire))
     }
 
     /// Whether a request that this process began to read at `arrived` may have waited through a pause of
@@ -65,6 +75,7 @@ impl Discovery {
     pub(super) fn record_tick(&self, shared: &mut DiscoveryState, now_ms: u64) -> bool {
         let late_ms = self.since_last_tick_ms(now_ms);
         if late_ms > CLIENT_TIMEOUT_MS {
+            self.paused_ms.store(now_ms - late_ms, Ordering::Release);
             self.resumed_ms.store(now_ms, Ordering::Release);
         }
         if self.is_tick_overdue_for_writes(now_ms) {

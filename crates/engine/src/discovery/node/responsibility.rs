@@ -46,6 +46,7 @@ impl Discovery {
         let mut shared = self.lock();
         shared.distro.set_members(members.clone());
         shared.members = members;
+        shared.trust_wall_clock_if_needed(self.now_ms());
         drop(shared);
         self.wake();
     }

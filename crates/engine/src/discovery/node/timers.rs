@@ -76,6 +76,7 @@ impl Discovery {
                 link.close();
             }
         }
+        this.trust_wall_clock_if_needed(now_ms);
         if this.distro.is_waiting_for_clients(now_ms) {
             self.ready.store(false, Ordering::Release);
         }

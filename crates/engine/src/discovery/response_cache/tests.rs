@@ -85,10 +85,10 @@ fn lower_timestamp_does_not_replace_cached_response() {
     let mut responses = ResponseCache::default();
     let mut registry = test_registry(1);
     assert!(!is_cached(&mut responses, &registry, ""));
-    registry.raise_timestamp(0, &service_key());
+    registry.raise_timestamp(100, &service_key());
     let lower = render_job(&mut responses, &registry, "").expect("another stamp");
     assert!(matches!(lower.cached.body, Body::Rendered(_)));
-    registry.raise_timestamp(0, &service_key());
+    registry.raise_timestamp(200, &service_key());
     assert!(!is_cached(&mut responses, &registry, ""));
     let bytes = lower.render_response();
     responses.store(*lower, &bytes);
@@ -131,7 +131,7 @@ fn large_list_with_new_timestamp_shares_instance_bytes() {
         (shared_at, read["lastRefTime"].as_u64())
     };
     let first = answer(&registry);
-    registry.raise_timestamp(0, &service_key());
+    registry.raise_timestamp(100, &service_key());
     let second = answer(&registry);
     assert!(first.0 == second.0 && first.1 < second.1);
 }

@@ -78,6 +78,7 @@ impl MessageGenerator {
                 instance: Arc::new(self.instance()),
                 healthy: self.random_bool(),
                 settings_age_ms: self.0.random(),
+                is_superseded: self.random_bool(),
             }),
         };
         RecordDelta {
@@ -343,6 +344,7 @@ fn largest_distro_page_fits_frame_and_queue_limits() {
                     instance: Arc::new(instance),
                     healthy: true,
                     settings_age_ms: u32::MAX,
+                    is_superseded: true,
                 },
             )),
             service_stamp: Timestamp(u64::MAX),

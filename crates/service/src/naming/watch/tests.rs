@@ -716,3 +716,35 @@ async fn push_does_not_overtake_a_slow_subscribe_response() {
     tokio::time::sleep(2 * POST_RESPONSE_DELAY).await;
     assert_eq!(pusher.take(), [[1]]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn lists_of_a_new_connection_are_repeated_while_a_member_is_missing() {
+    for (members, expected_seconds) in [(1, &[][..]), (3, &[2, 10, 30])] {
+        let world = TestNode::new().await;
+        world.discovery.set_members((1..=members).collect());
+        let publisher = world.client("p");
+        publisher.register(&service(), instance_on_port(1)).expect("room");
+        let (subscriber, pusher) = world.connect_with_push_loop("s");
+        pusher.set_ack_delay(Some(MILLISECOND));
+        let subscribed = clock::now();
+        let response = subscriber
+            .subscribe(&service(), Filter::default())
+            .expect("room")
+            .json()
+            .await;
+        let list: Value = serde_json::from_slice(&response.into_bytes()).expect("JSON");
+        let first_stamp = list["lastRefTime"].as_u64().expect("a stamp");
+
+        tokio::time::sleep(120 * SECOND).await;
+        let pushed = pusher.with_log(|log| std::mem::take(&mut log.pushed));
+        let seconds = Vec::from_iter(pushed.iter().map(|(at, ..)| (*at - subscribed).as_secs()));
+        assert_eq!(seconds, expected_seconds);
+        for ((_, ports, stamp), second) in pushed.into_iter().zip(seconds) {
+            assert_eq!(ports, [1]);
+            assert!(
+                stamp + 100 > first_stamp + second * 1_000,
+                "the timestamp is current"
+            );
+        }
+    }
+}
