@@ -109,6 +109,13 @@ fn child_looks_like_a_plain_namespace_with_the_effective_data() {
     run_seeds(20, &required, |seed| simulate(seed, true));
 }
 
+/// With this seed, a node stops just after a provider has left it, and the provider then deregisters.
+#[test]
+fn moved_provider_leaves_although_its_old_node_has_stopped() {
+    let verdict = crate::harness::in_virtual_time(simulate(134, true));
+    assert_eq!(verdict.violation, None);
+}
+
 /// The control: the checks demand nothing of a child that a plain namespace does not do.
 #[test]
 fn plain_namespaces_pass_the_same_checks() {
