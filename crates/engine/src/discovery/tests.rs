@@ -706,6 +706,8 @@ async fn record_file_is_rewritten_only_when_mostly_outdated() {
     say("c");
     say("d");
     assert_ne!(inode(dir.path()), first);
+    // No timer has saved the clocks, which tell the next run how old the records are.
+    node.close();
     let again = open_discovery(dir.path());
     again.run_tick();
     assert_eq!(again.stats().replicated_records, 1_200);

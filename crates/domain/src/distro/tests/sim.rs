@@ -942,16 +942,17 @@ fn triggering_seed(bug: RegistryBug) -> u64 {
         | RegistryBug::RemovedStaysInDigest
         | RegistryBug::TimestampsNotSent
         | RegistryBug::TombstoneHidesOwners
-        | RegistryBug::StoppingNodeAcknowledges
+        | RegistryBug::LostTimeoutsIgnored
         | RegistryBug::RestartAddsLead => 0,
         RegistryBug::LeadNeverShrinks | RegistryBug::PlaceholderReturns => 1,
         RegistryBug::ReconnectingClientsDropped
         | RegistryBug::DeadlinesAlwaysRestart
         | RegistryBug::GraceNeverEnds => 7,
-        RegistryBug::RemovalsAreNotSent => 8,
-        RegistryBug::LostTimeoutsIgnored => 12,
-        RegistryBug::ExitHidesReconnectingOwner => 48,
-        RegistryBug::DeadlinesNotExtended => 61,
+        RegistryBug::RemovalsAreNotSent | RegistryBug::DeadlinesNotExtended => 8,
+        RegistryBug::StoppingNodeAcknowledges => 6,
+        RegistryBug::ExitHidesReconnectingOwner => 104,
+        RegistryBug::SupersededRecordNotMarked => 139,
+        RegistryBug::EndedMemberIsSilent => 49,
         RegistryBug::ServesBeforeLoading | RegistryBug::SecondReconnectEndsRegistration => 4,
         RegistryBug::NoGracePeriod
         | RegistryBug::UnhealthyAfterHeartbeat
