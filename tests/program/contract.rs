@@ -20,7 +20,17 @@ const RECORDED_RESULTS_PATH: &str = concat!(
 );
 
 /// The deliberate differences from version 0.9: each recorded case with its current result.
-const INTENDED_DIFFERENCES: &[(&str, &str)] = &[];
+const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
+    // A new rule must name its approver role.
+    ("namespace approvals prod 1", "1 nothing"),
+    (
+        "namespace approvals prod 1 --json",
+        "1 json .done:bool .message:string",
+    ),
+    // Deleting a role needs `--all`.
+    ("role remove ROLE_ADMIN", "2 nothing"),
+    ("role remove ROLE_ADMIN --json", "2 nothing"),
+];
 
 /// Commands that print no data.
 const COMMANDS_WITHOUT_JSON: &[&str] = &["completions", "man"];

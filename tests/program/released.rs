@@ -67,6 +67,9 @@ fn json_strings(value: &Value) -> impl Iterator<Item = &str> {
     list.iter().map(|word| word.as_str().expect("a word"))
 }
 
+/// Flags that have become the default. They are accepted, but no help lists them.
+const HIDDEN_FLAGS: [&str; 1] = ["--require-current"];
+
 #[test]
 fn released_settings_and_flags_still_exist() {
     let help = |arguments: &[&str]| {
@@ -84,7 +87,8 @@ fn released_settings_and_flags_still_exist() {
             .collect();
         // The help of a subcommand lists only the relevant flags, but the subcommand still accepts the unlisted ones.
         let unlisted = names.difference(&listed);
-        let missing: Vec<_> = unlisted.clone().filter(|name| !all.contains(**name)).collect();
+        let is_known = |name: &str| all.contains(name) || HIDDEN_FLAGS.contains(&name);
+        let missing: Vec<_> = unlisted.clone().filter(|name| !is_known(name)).collect();
         assert!(
             missing.is_empty(),
             "`rnacos {command}` has no {missing:?} any more"

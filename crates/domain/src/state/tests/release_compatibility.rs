@@ -80,7 +80,11 @@ fn released_binary_produces_same_tables_from_new_log() {
     Node::write_bootstrapped_data_dir(&dir, &entries);
     let last = entries.last().expect("entries").index();
     let mut released = ReleasedServer::start(&variable("RELEASED_BINARY"), &dir);
-    released.wait_until_log_applied();
+    if level >= 9 {
+        released.wait_until_healthy(&variable("RELEASED_BINARY"), &dir);
+    } else {
+        released.wait_for_log_line(READY_LOG_MESSAGE);
+    }
     released.stop();
     // The test works on a copy, so that the fixture stays unchanged.
     let copy = TempDir::new().expect("a folder");
@@ -205,7 +209,7 @@ fn apply(node: &mut Node, entry: Entry) -> Outcome {
     done.applied[0].outcome
 }
 
-/// The message that a node logs once it has applied its entire log.
+/// The message that a node before 0.9 logs once it has applied its entire log.
 const READY_LOG_MESSAGE: &str = "caught up with the leader";
 
 /// A server of the released version on free local ports.
@@ -229,9 +233,17 @@ impl ReleasedServer {
         ReleasedServer { process, output }
     }
 
-    fn wait_until_log_applied(&mut self) {
+    fn wait_until_healthy(&mut self, binary: &str, dir: &Path) {
+        self.wait_for_log_line("serving http=");
+        let mut command = Process::new(binary);
+        command.env_clear().env("RNACOS_DATA_DIR", dir);
+        let status = command.args(["health", "--wait", "120"]).status();
+        assert!(status.expect("it starts").success());
+    }
+
+    fn wait_for_log_line(&mut self, message: &str) {
         let mut lines = String::new();
-        while !lines.contains(READY_LOG_MESSAGE) {
+        while !lines.contains(message) {
             let read = self.output.read_line(&mut lines).expect("text");
             assert!(read > 0, "it ended: {lines}");
         }
