@@ -10,9 +10,10 @@ use self::Data::{Abandoned, Current, Empty, Recovered, Restored};
 use crate::bootstrap::write_node_settings;
 use domain::model::format_date_time;
 use engine::clock::wall_ms;
+use support::grpc_node::Client;
 use support::http::request;
 use support::process::{Node, operator_command, run_and_capture_output, run_successfully};
-use support::wait::wait_until_blocking;
+use support::wait::{wait_until, wait_until_blocking};
 
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const LOST: &str = "This node serves no applications";
@@ -229,20 +230,50 @@ fn removed_node_without_a_member_list_finds_the_members_of_its_backup() {
     machines.expect_lost(&[0]);
 }
 
-#[test]
-fn first_node_without_its_volume_stops_serving_when_a_member_calls() {
+/// Starts the first of three members without its data and its member list, and with this node ID.
+fn start_first_machine_alone(id: u64) -> Machines {
     let mut machines = Machines::new([Empty, Current, Current]);
     let file = machines.place(0).join("env");
     let settings = fs::read_to_string(&file).expect("settings");
     let bootstrapping = "RNACOS_RAFT_AUTO_INIT=true\n# RNACOS_RAFT_MEMBERS";
-    fs::write(&file, settings.replace("RNACOS_RAFT_MEMBERS", bootstrapping)).expect("settings");
+    let settings = settings.replace("RNACOS_RAFT_MEMBERS", bootstrapping);
+    let settings = settings.replace("NODE_ID=node-0", &format!("NODE_ID={id}"));
+    fs::write(&file, settings).expect("settings");
     machines.start(&[0]);
     machines.node(0).wait_until_ready();
     machines.publish("empty");
     machines.expect_serving(&[0], "empty");
+    machines
+}
+
+#[test]
+fn single_node_at_a_reused_address_keeps_serving() {
+    let mut machines = start_first_machine_alone(7);
+    machines.start(&[1, 2]);
+    machines.expect_serving(&[1, 2], "current");
+    machines.node(0).wait_for_log(0, "rejected");
+    machines.expect_serving(&[0], "empty");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_node_without_its_volume_stops_serving_when_a_member_calls() {
+    let mut machines = start_first_machine_alone(1);
+    let settings = fs::read_to_string(machines.place(0).join("env")).expect("settings");
+    let address = settings
+        .lines()
+        .find_map(|line| line.strip_prefix("RNACOS_RAFT_NODE_ADDR="));
+    let mut go_sdk =
+        Client::connect_to_address(address.expect("an address").parse().expect("an address")).await;
 
     machines.start(&[1, 2]);
     machines.expect_lost(&[0]);
+    wait_until("the health check sends the client away", async || {
+        let response = go_sdk.send_raw_request("HealthCheckRequest", b"{}").await;
+        response.body["errorCode"]
+            .as_u64()
+            .is_some_and(|code| code >= 500)
+    })
+    .await;
     machines.expect_serving(&[1, 2], "current");
     let status = run_and_capture_output(operator_command(&machines.place(0)).args(["cluster", "status"]));
     assert!(!status.status.success(), "{status:?}");

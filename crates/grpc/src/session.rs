@@ -248,7 +248,11 @@ impl GrpcSession {
             );
             return EncodedResponse::error(code::BAD_REQUEST, &rejection);
         }
-        if self.gateway.readiness.is_loading() {
+        // A node that has yielded to another cluster may have clients. The Go and Python SDKs leave only if their health
+        // check fails, and take "starting" for a success.
+        let readiness = &self.gateway.readiness;
+        let is_evacuating = name == HealthCheckRequest::TYPE && readiness.split.blocks_applications();
+        if readiness.is_loading() && !is_evacuating {
             return EncodedResponse::starting();
         }
         if name == ServerCheckRequest::TYPE {

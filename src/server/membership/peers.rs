@@ -334,12 +334,12 @@ impl PeerService for PeerHandler {
         self.warnings.record_boot(node_id, peer.identity.boot);
     }
 
-    fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, reason: &HandshakeRejection) {
         self.record_bootstrap_conflict(caller);
         self.record_if_joiner_has_backups(&caller.identity);
         if caller.kind == CallerKind::Member {
             self.record_if_foreign(&caller.identity);
-            self.record_if_called_alone(&caller.identity);
+            self.record_if_called_alone(&caller.identity, target);
         }
         if let Some(sentence) = boot_conflict_warning(caller, reason) {
             self.warnings.add(caller.identity.node_id, sentence, reason);

@@ -6,7 +6,7 @@ use std::sync::Weak;
 use tokio::sync::watch;
 
 use super::{AttachedRaftCore, PeerHandler};
-use engine::cluster::{Identity, NodeDescription};
+use engine::cluster::{ExpectedPeer, Identity, NodeDescription};
 use engine::settings::Exposure;
 
 /// A cluster has at most 64 members.
@@ -54,9 +54,12 @@ impl PeerHandler {
     }
 
     /// Remembers a calling member of another cluster, if this node is the only member of a cluster that was neither
-    /// restored nor recovered. A member calls only the addresses that its cluster lists.
-    pub(super) fn record_if_called_alone(&self, member: &Identity) {
+    /// restored nor recovered. A call for another node ID has only reached a reused address.
+    pub(super) fn record_if_called_alone(&self, member: &Identity, target: &ExpectedPeer) {
         let own = self.local.get();
+        if target.node_id != Some(own.node_id) {
+            return;
+        }
         let is_alone = self
             .running
             .get()
