@@ -1,12 +1,14 @@
 // The first page: the state of each part, what needs attention, the load, and recent changes.
 
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
+import { Suspense } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, Navigate } from 'react-router';
 import type { ConfigHit } from '../api/configTypes';
 import { type Page, ApiError, get } from '../api/requests';
 import { useBackups } from '../lib/cluster/backupStatus';
 import { ACTIVITY } from '../lib/audit/activityEvents';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import { hasProblem } from '../lib/cluster/nodeHealth';
 import { needsAttention } from '../lib/migration/liveSync';
 import { configPath } from '../lib/navigation/paths';
@@ -20,7 +22,6 @@ import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Notices, useMembers } from './cluster/memberQueryAndNotices';
 import { useFollow } from './liveSync/statusQuery';
-import { FirstConnection, useIsUnused } from './overview/firstConnection';
 import { LastHourChart } from './overview/lastHourChart';
 import { type Found, emptiedOf, withoutDuplicates } from './overview/lostServices';
 import { NodeProblems } from './overview/nodeProblems';
@@ -29,7 +30,10 @@ import { OfflineInstances } from './overview/offlineInstances';
 import { EmptiedServices, LostServices, UnhealthyServices } from './overview/serviceProblems';
 import { SyncProblem } from './overview/syncProblem';
 import { ClientsTile, ConfigsTile, InstancesTile, NodesTile, ServicesTile } from './overview/tiles';
+import { useIsUnused } from './overview/unusedServer';
 import { isFailing, useHooks } from './webhooks/queries';
+
+const FirstConnection = lazyComponent(() => import('./overview/firstConnection'), 'FirstConnection');
 
 /** Code of Nacos for a node that cannot do its work. */
 const NOT_READY = 30000;
@@ -167,7 +171,11 @@ export function Overview() {
           {out > 0 && <OfflineInstances count={out} />}
         </div>
       </section>
-      {isUnused && <FirstConnection config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
+      {isUnused && (
+        <Suspense>
+          <FirstConnection config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />
+        </Suspense>
+      )}
       {session.isAdministrator && <LastHourChart />}
       {!(isEmpty && isUnused) && <Recent configs={seesConfigs ? configs : undefined} />}
     </>
