@@ -43,7 +43,7 @@ pub use gray::{
     RuleKind,
 };
 pub(crate) use history::CHANGE_POSITION_BITS;
-pub use history::{ConfigHistoryRow, HistoryId, Operation};
+pub use history::{ConfigHistoryRow, HistoryId, HistorySize, Operation};
 pub use md5_snapshot::ConfigVersionMd5s;
 pub use published_version::{AttributeValues, attribute_values};
 pub use rotation::Rotation;

@@ -35,6 +35,7 @@ mod responses;
 mod watermark;
 pub mod wire;
 
+pub use domain::distro::ExitEvidence;
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
 pub use network::DiscoveryLinkService;
 pub use node::{

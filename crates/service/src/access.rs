@@ -44,7 +44,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-
 pub use crate::base::caller::{ApiArea, Identity};
 use crate::base::caller::{Authorization, LoginRequirement};
 use crate::base::dependencies::SharedDependencies;
@@ -201,7 +200,7 @@ impl Access {
     }
 
     /// Whether this node has the cluster's users and rules. Until then, every request needs a login.
-    pub fn has_loaded_state(&self) -> bool {
+    pub(crate) fn has_loaded_state(&self) -> bool {
         self.readiness.has_loaded_state()
     }
 

@@ -7,6 +7,7 @@ use super::welcome;
 use crate::service::access::Access;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
+use crate::service::base::readiness::Readiness;
 use domain::access::{DirectoryEdit, PasswordHash};
 use domain::state::{Author, Command, Outcome};
 use engine::clock;
@@ -23,7 +24,12 @@ const CATCH_UP_RETRY_DELAY: Duration = Duration::from_secs(1);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, and logs its state.
-pub(crate) async fn prepare_access_control(handle: Handle, access: Arc<Access>, node: Arc<ThisNode>) {
+pub(crate) async fn prepare_access_control(
+    handle: Handle,
+    access: Arc<Access>,
+    readiness: Arc<Readiness>,
+    node: Arc<ThisNode>,
+) {
     if access.settings.open_access_refused {
         tracing::warn!(
             "RNACOS_ENABLE_CONSOLE_AUTH=false is ignored unless RNACOS_SDK_HOST=127.0.0.1 and RNACOS_CONSOLE_HOST is \
@@ -32,7 +38,7 @@ pub(crate) async fn prepare_access_control(handle: Handle, access: Arc<Access>, 
     }
     let has_token_secret = || access.user_directory().generated_signing_secret().is_some();
     let is_first_start = !has_token_secret();
-    while !has_token_secret() || !access.has_loaded_state() {
+    while !has_token_secret() || !readiness.has_loaded_state() {
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
     }
     // The entries that this node has not applied yet may create an administrator or enable authentication.

@@ -367,6 +367,7 @@ pub(crate) async fn start_service_tasks(
     tasks.spawn(access::prepare_access_control(
         from.handle.clone(),
         Arc::clone(&services.access),
+        Arc::clone(&services.cluster.readiness),
         Arc::clone(&services.node),
     ));
     let token_secrets = TokenSecretKeeper {

@@ -5,7 +5,8 @@ use http::Method;
 use crate::arguments::config::TrimHistoryCommand;
 use crate::output::{parse_response, result_json};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::configs::{HistorySize, HistoryTrimJson};
+use domain::api::configs::HistoryTrimJson;
+use domain::config::HistorySize;
 use domain::model::format_date_time;
 use engine::clock;
 

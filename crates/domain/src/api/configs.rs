@@ -4,26 +4,11 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::HistorySize;
 use crate::model::ConfigKey;
 use crate::namespace::Settings;
 use crate::proposal::Rule;
 use crate::syntax;
-
-/// The size of a part of the config history.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-pub struct HistorySize {
-    /// Number of history entries.
-    pub entries: u64,
-    /// Their size before compression.
-    pub bytes: u64,
-}
-
-impl HistorySize {
-    pub(crate) fn add_entry(&mut self, bytes: usize) {
-        self.entries += 1;
-        self.bytes += bytes as u64;
-    }
-}
 
 /// The result of deleting old config history.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]

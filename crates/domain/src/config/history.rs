@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::{Approval, ApprovalView, ConfigId, VersionSelector};
 use crate::model::{Attributes, ConfigKey, Md5};
@@ -97,5 +98,21 @@ impl ConfigHistoryRow {
             content: Bytes::new(),
             ..self
         }
+    }
+}
+
+/// The size of a part of the config history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct HistorySize {
+    /// Number of history entries.
+    pub entries: u64,
+    /// Their size before compression.
+    pub bytes: u64,
+}
+
+impl HistorySize {
+    pub(crate) fn add_entry(&mut self, bytes: usize) {
+        self.entries += 1;
+        self.bytes += bytes as u64;
     }
 }

@@ -119,7 +119,11 @@ fn logout(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         if let Some(token) = token {
-            services.access.log_out(&token).await?;
+            services
+                .access
+                .cluster_wide(&services.cluster.peers)
+                .log_out(&token)
+                .await?;
         }
         let mut reply = dialect.success_reply(true);
         cookie::set_session_cookie(&services, "", 0, reply.headers_mut());

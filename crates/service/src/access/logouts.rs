@@ -1,30 +1,34 @@
 //! Logouts of console sessions. Each is an entry in the Raft log.
 
+use super::cluster_wide::ClusterAccess;
 use super::{Access, AccessDenied};
 use crate::base::caller::Caller;
 use domain::access::{DirectoryEdit, Logout, TokenError};
 use engine::error::Result;
 
-impl Access {
+impl ClusterAccess<'_> {
     /// Logs out the console session of a token. Does nothing for any other token.
     ///
     /// # Errors
     /// The logout could not be stored, so the session may still be valid.
     pub async fn log_out(&self, token: &str) -> Result<()> {
-        let Some(logout) = self.logout_for_token(token).await? else {
+        let access = self.access;
+        let Some(logout) = access.logout_for_token(token).await? else {
             return Ok(());
         };
-        if self.user_directory().logouts().has_ended(logout) {
+        if access.user_directory().logouts().has_ended(logout) {
             return Ok(());
         }
 
         // A clock that may be ahead must not delete earlier logouts.
-        let now_ms = self.tokens.clock.now_ms_if_no_recent_jump();
+        let now_ms = access.tokens.clock.now_ms_if_no_recent_jump();
         let now_s = now_ms.map_or(0, |now_ms| now_ms.unsigned_abs() / 1_000);
         let edit = DirectoryEdit::LogOut { logout, now_s };
-        self.accounts.apply_edit(edit, &Caller::default()).await
+        access.accounts.apply_edit(edit, &Caller::default()).await
     }
+}
 
+impl Access {
     /// The logout that ends the session of a token; `None` if it is not a valid console token.
     async fn logout_for_token(&self, token: &str) -> Result<Option<Logout>> {
         let verify = || Some(self.current_token_keys()?.verify_token(token, self.now_s()));

@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::ServiceRegistry;
 use crate::base::dependencies::SharedDependencies;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
-use domain::distro::ExitEvidence;
 use domain::model::Subnet;
 use domain::naming::{ClosedConnection, Registry};
 use engine::discovery::Discovery;
+use engine::discovery::ExitEvidence;
 
 /// Interval at which closed connections are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::{ReadError, Reader};
-use crate::api::configs::HistorySize;
+use crate::config::HistorySize;
 use crate::state::apply::{day_end_ms, epoch_day};
 use crate::state::{Command, HistoryRetentionBoundary, TRIM_ROWS_MAX, row_codec};
 
