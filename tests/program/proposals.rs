@@ -179,7 +179,8 @@ async fn interactive_publish_shows_proposal_and_asks_for_confirmation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_proposal_effects_are_shown() {
     let site = ProposalFixture::open().await;
-    let attributes = json!({"content": "first", "type": "yaml", "encryptedDataKey": "k", "schema": "s"});
+    let attributes =
+        json!({"content": "first", "type": "yaml", "desc": "", "encryptedDataKey": "k", "schema": "s"});
     let variant = json!({"content": "x", "grayName": "b", "grayType": "beta", "grayRuleExp": "10.0.0.7"});
     for (change, lines) in [
         (

@@ -1,7 +1,7 @@
 //! Users, roles and permissions over HTTP.
 
 mod authentication_switch;
-mod initial_setup;
+pub(crate) mod initial_setup;
 mod renewal;
 
 use std::fmt::Write as _;

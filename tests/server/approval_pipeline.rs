@@ -1,7 +1,6 @@
 //! Approval rules as a pipeline meets them: what applications may write, who may approve, and repeated jobs.
 
 use std::process::Output;
-use std::sync::Arc;
 
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigPublishRequest, ConfigRemoveRequest, ListenContext,

@@ -16,6 +16,7 @@ async fn cross_site_writes_are_rejected() {
     let server = TestServer::start_ready(&[
         OPEN_TO_OTHER_MACHINES,
         ("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example"),
+        ("RNACOS_TRUSTED_PROXIES", "127.0.0.1"),
     ])
     .await;
     for (headers, status) in [

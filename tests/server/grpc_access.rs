@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::access::initial_setup::node_that_awaits_its_administrator;
 use crate::grpc_identity::wait_for_permission_check;
 use proto::nacos::ai::{McpServerEndpointRequest, QueryMcpServerRequest};
 use proto::nacos::config::{
@@ -17,7 +18,6 @@ use proto::nacos::remote::HealthCheckRequest;
 use support::accounts::{
     access_token_for, assert_matches_fixture, create_user, post_with_token, server_with_auth,
 };
-use support::cluster::Node;
 use support::wait::wait_until;
 
 fn publish_request(content: &str) -> ConfigPublishRequest<'_> {
@@ -252,23 +252,14 @@ async fn revoking_permission_ends_only_affected_watches() {
     server.close().await;
 }
 
-/// Only a leader creates the administrator, and this one has no password. Clients try another node, and keep their cached configs.
+/// Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_awaits_its_administrator_responds_as_not_ready() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_CLUSTER_TOKEN", "a-token-of-this-cluster"),
-        ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
     ];
-    let leader = Node::with_empty_data_dir(1)
-        .try_start_with(&settings[..2])
-        .await
-        .expect("a cluster");
-    let server = Node::joining(2, &leader)
-        .try_start_with(&settings)
-        .await
-        .expect("it joins");
-    server.wait_until_ready().await;
+    let (server, _stopped) = node_that_awaits_its_administrator(&settings).await;
     let mut client = server.client().await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
@@ -289,5 +280,4 @@ async fn node_that_awaits_its_administrator_responds_as_not_ready() {
         assert!(!is_about_configs, "{response:?}");
     }
     server.stop().await;
-    leader.stop().await;
 }

@@ -1,6 +1,6 @@
 //! A client without a login, which sends every HTTP route and every gRPC request.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use proto::nacos::remote::ServerCheckRequest;
 use rnacos_http::route_table::ROUTES;

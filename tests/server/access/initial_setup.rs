@@ -3,8 +3,9 @@
 use rnacos_http::route_table::ROUTES;
 use rnacos_http::routes::{Route, RouteAccess};
 
+use storage::Marker;
 use support::accounts::PASSWORD;
-use support::cluster::Node;
+use support::cluster::{Node, RunningNode};
 use support::wait::wait_until;
 
 fn is_admin_route(route: &Route) -> bool {
@@ -18,31 +19,40 @@ fn is_admin_route(route: &Route) -> bool {
     by_class || route.access != RouteAccess::Open && route.path.starts_with("/v3/admin/")
 }
 
-/// Without a majority, a node stays in a state that normally lasts only for the first second.
-#[tokio::test(flavor = "multi_thread")]
-async fn node_with_a_configured_password_decides_nothing_until_the_administrator_exists() {
-    let first = Node::with_empty_data_dir(1);
-    let founder = first.try_start().await.expect("a cluster");
-    let second = Node::joining(2, &founder);
-    let member = second.try_start().await.expect("it joins");
+/// Restarts one of two members with the password of an administrator, while the other one is stopped. Without a majority,
+/// it stays in a state that normally lasts only for the first second. Returns the running node and the stopped one.
+pub(crate) async fn node_that_awaits_its_administrator(settings: &[(&str, &str)]) -> (RunningNode, Node) {
+    let founder = Node::with_empty_data_dir(1).try_start_with(settings).await;
+    let founder = founder.expect("a cluster");
+    let member = Node::joining(2, &founder).try_start_with(settings).await;
+    let member = member.expect("it joins");
     member
         .wait_for_status("both nodes vote", |status| {
-            status.raft.configuration.is_voter(raft::NodeId(2))
+            let configuration = &status.raft.configuration;
+            configuration.is_voter(raft::NodeId(2)) && !configuration.is_joint()
         })
         .await;
-    member.stop().await;
-    founder.stop().await;
+    member.wait_until_ready().await;
+    let second = member.stop_keeping_data().await;
+    let first = founder.stop_keeping_data().await;
+    // The node has caught up, but may have stopped before it could record that.
+    Marker::Loading
+        .set(second.data_dir(), false)
+        .expect("a data directory");
 
-    let settings = [("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)];
+    let settings = [settings, &[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]].concat();
     let server = second.try_start_with(&settings).await.expect("it starts");
     wait_until("the node serves its own data", async || {
-        server
-            .get("/nacos/v3/admin/core/namespace/list")
-            .await
-            .body
-            .contains("users are not loaded yet")
+        let response = server.get("/nacos/v3/admin/core/namespace/list").await;
+        response.body.contains("users are not loaded yet")
     })
     .await;
+    (server, first)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_with_a_configured_password_decides_nothing_until_the_administrator_exists() {
+    let (server, first) = node_that_awaits_its_administrator(&[]).await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_admin_route(route)) {

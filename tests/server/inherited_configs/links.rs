@@ -1,8 +1,6 @@
 //! Setting and ending links, and creating children.
 
 use serde_json::{Value, json};
-use support::cluster::Node;
-use support::test_server::CONSOLE_AUTH_DISABLED;
 
 use super::{CHILDREN_ROUTE, Family, PARENT_ROUTE, assert_rejected};
 

@@ -574,7 +574,9 @@ mod tests {
     fn listeners_over_limit_are_rejected_without_leak() {
         let push = ConfigPush::new(Arc::default());
         let name = |number| config_key(&format!("{}{number}", "d".repeat(1 << 20)));
-        let mut long: Vec<_> = (0..128).map(name).collect();
+        // A listener is charged twice for its name, so these use up the budget.
+        let count = Capacity::default().watch_bytes_left().div_ceil(2 << 20);
+        let mut long: Vec<_> = (0..count).map(name).collect();
         let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         let held = push.watch("1", None, long).expect("there is room");
         let before = push.watch_counts();
