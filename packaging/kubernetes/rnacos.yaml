@@ -1,7 +1,7 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # Kubernetes rejects it until you replace [CHOOSE] below, which decides whether applications must log in.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 5acae756
+# Checksum of the chart and of the text below: dbcf5c98
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -62,7 +62,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
-  annotations: { checksum/pods: "e8bf737e821cbf54" }
+  annotations: { checksum/pods: "be062beedc66a1c5" }
 spec:
   serviceName: rnacos
   replicas: 3
