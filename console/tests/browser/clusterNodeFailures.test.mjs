@@ -141,6 +141,7 @@ test('quorum loss blocks publishing, and the draft is published after recovery',
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
   await go(overview.page, 'backups');
+  await overview.page.getByLabel('Allow an outdated backup if this node has no quorum').check();
   await overview.page.getByRole('button', { name: 'Download a backup' }).click();
   await overview.page.getByText('Completed with a warning.').waitFor();
   await go(overview.page, '');

@@ -227,19 +227,12 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show diff' }).click();
   await dialog.getByLabel('Current version').getByText('new').waitFor();
   await dialog.getByLabel('After').getByText('old').waitFor();
-  await dialog.getByText('only here → (none)').waitFor();
+  assert.equal(await dialog.getByText('only here').count(), 0, 'the file does not name the description');
   await shoot(page, 'import-difference');
   await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
-  assert.ok(
-    !(
-      await server.ask('GET', '/v3/admin/cs/config', {
-        namespaceId: 'imports',
-        groupName: 'DEFAULT_GROUP',
-        dataId: 'many-a',
-      })
-    ).desc,
-  );
+  const imported = { namespaceId: 'imports', groupName: 'DEFAULT_GROUP', dataId: 'many-a' };
+  assert.equal((await server.ask('GET', '/v3/admin/cs/config', imported)).desc, 'only here');
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('Reverted.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);

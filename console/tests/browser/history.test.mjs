@@ -170,7 +170,7 @@ test('a change of attributes is reviewed, shown in the history, and rolled back'
   await at.server.publish('typed', 'a: 1', { type: 'yaml', configTags: 'pci' });
   const { page, context, wrong } = await visit(at, configPage('typed'));
   const changes = page.locator('.changed-attributes');
-  await page.getByLabel('Type').selectOption('text');
+  await page.getByLabel('Type', { exact: true }).selectOption('text');
   await page.getByLabel('Tags').fill('');
   await page.keyboard.press('Control+Enter');
   await changes.getByText('yaml → text').waitFor();

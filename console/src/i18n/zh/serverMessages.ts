@@ -409,6 +409,8 @@ export const server: Record<string, string> = {
     'API 令牌 {1} {2}：如仍需要，请新建一个，然后撤销它',
   'connections from node {} are unencrypted: remove RNACOS_PEER_TLS=off on it and restart it':
     '来自节点 {1} 的连接未加密：请在该节点上删除 RNACOS_PEER_TLS=off 并重启它',
+  'this node is storing the first administrator, or the key that signs login tokens':
+    '此节点正在保存第一个管理员或登录令牌的签名密钥',
   'scheduled backups are failing: {}': '定时备份失败：{1}',
   'webhook {} is disabled, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已禁用，不会发送任何消息',
   'webhook {} has stopped, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已停止，不会发送任何消息',

@@ -19,10 +19,12 @@ async function rowIn(list: string, group: string, dataId: string): Promise<Row |
   return row && Object.fromEntries(Object.entries(row).filter(([, value]) => value !== 'null' && value !== '~'));
 }
 
+/** An import keeps the attributes that the row omits, except for the data key, which belongs to the content. */
 function attributesIn(row: Row): Version['attributes'] {
   const type = row.type?.toLowerCase().replace(/^yml$/, 'yaml');
   const others = ATTRIBUTES.filter(name => name !== 'type' && !name.startsWith('gray'));
-  return { ...Object.fromEntries(others.map(name => [name, row[name] ?? ''])), ...(type && { type }) };
+  const named = others.filter(name => name in row || name === 'encryptedDataKey');
+  return { ...Object.fromEntries(named.map(name => [name, row[name] ?? ''])), ...(type && { type }) };
 }
 
 /** The content of a config, and its attributes as far as the file has them. */
@@ -42,7 +44,7 @@ export async function configIn(zip: Blob, group: string, dataId: string): Promis
   if (listAt.endsWith('.meta.yml')) {
     const key = `${group}.${dataId.replace(/\.(?=[^.]*$)/, '~')}.app=`;
     const line = list.split(/\r?\n/).find(one => one.startsWith(key));
-    return { content: await textAt(root + usual), attributes: { appName: line?.slice(key.length) ?? '' } };
+    return { content: await textAt(root + usual), attributes: line ? { appName: line.slice(key.length) } : {} };
   }
   const row = await rowIn(list, group, dataId);
   return { content: await textAt(root + (row?.file ?? usual)), attributes: row ? attributesIn(row) : {} };
