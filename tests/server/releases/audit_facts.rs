@@ -371,7 +371,7 @@ fn describe_row(row: &Value) -> String {
 async fn no_text_or_header_changes_the_facts_of_a_change() {
     let mut team = Team::start_fresh(&[]).await;
     for seed in SEEDS {
-        println!("seed {seed}");
+        eprintln!("seed {seed}");
         team.random = SeededRng::new(seed);
         let version = format!("{seed}.0.0");
         team.write_through_nacos_routes().await;
