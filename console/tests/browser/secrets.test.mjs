@@ -150,7 +150,7 @@ test('a secret is created, and its reference is copied', async () => {
   };
   await create('hush-one');
   await page.getByText(/early\.yaml contains the reference as literal text/).waitFor();
-  await page.getByText(/set RNACOS_TOKEN_SECRET_KEY on all nodes/).waitFor();
+  assert.equal(await page.getByText(/RNACOS_TOKEN_SECRET_KEY/).count(), 0);
   await row(page, 'mail').getByText('nacos').waitFor();
   await row(page, 'mail').getByRole('button', { name: 'Copy reference' }).click();
   await row(page, 'mail').getByText('Copied').waitFor();
