@@ -404,7 +404,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
     let (mut innocent, mut acknowledging, ours) = port.registered_client().await;
     let (mut other, mut large, theirs) = port.registered_client().await;
     let budget = &port.gateway.budgets.grpc_messages;
-    let _all = budget.try_reserve(budget.total_bytes()).expect("nobody has any");
+    let _all = budget.try_reserve(budget.total_bytes()).expect("a free budget");
     let (first, second) = split_setup_message(1 << 10);
     acknowledging.send_raw(first).await.unwrap();
     assert_eq!(innocent.health_check().await.result_and_error_code(), (200, 0));

@@ -9,9 +9,9 @@ use engine::error::{Error, Result};
 /// The memory that a command needs, in bytes.
 #[derive(Debug, Default)]
 struct Demand {
-    /// What the registry grows by when the command is applied.
+    /// The growth of the registry when the command is applied.
     growth_bytes: usize,
-    /// What the registry has left for such a command.
+    /// The remaining budget of the registry for such a command.
     remaining_bytes: usize,
     /// The metadata in the command itself.
     metadata_bytes: usize,

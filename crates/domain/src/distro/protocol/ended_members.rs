@@ -21,7 +21,7 @@ pub(super) struct LostStream {
     pub(super) closed_ms: Option<u64>,
 }
 
-/// What the other members know about the clients of some closed connections.
+/// The responses of the other members about the clients of some closed connections.
 #[derive(Debug, Default)]
 pub struct ExitEvidence {
     /// The members that have responded.

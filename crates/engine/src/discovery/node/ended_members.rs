@@ -1,4 +1,4 @@
-//! What this node knows about the members that it is not connected to. [`Distro`](domain::distro::Distro) has the rules.
+//! The state of the members that this node is not connected to. [`Distro`](domain::distro::Distro) has the rules.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
