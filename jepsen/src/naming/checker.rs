@@ -600,7 +600,10 @@ fn check_availability(record: &RunRecord, problems: &FaultPeriods, nodes: usize,
             ClientProtocol::Http => "this node is redirecting its clients",
         };
         let is_redirect = |reason: &String| may_redirect && reason.contains(redirect);
-        if asked.wrong.as_ref().is_some_and(|reason| !is_redirect(reason)) {
+        let may_be_loading = asked.what == RequestKind::List && problems.was_loading(asked.node, asked.asked);
+        let is_loading = |reason: &String| may_be_loading && reason.contains("server is STARTING");
+        let is_expected = |reason: &String| is_redirect(reason) || is_loading(reason);
+        if asked.wrong.as_ref().is_some_and(|reason| !is_expected(reason)) {
             wrong.entry((asked.node, asked.what)).or_default().push(asked);
         }
     }

@@ -289,31 +289,32 @@ struct FaultPeriod {
     to: Micros,
     /// When the restarted node first served an instance list. Equal to `to` for faults without a restart.
     ready: Micros,
+    /// When the restarted node first pushed an instance list. Only that shows that it has loaded the registry, because a
+    /// starting node relays HTTP lists to a peer.
+    loaded: Micros,
 }
 
 impl FaultPeriods {
     /// Combines the faults of a run with each node's first response after a start.
     #[must_use]
     pub fn new(faults: &[FaultSpan], seen: &[ObservedList]) -> Self {
-        let ready = |node: usize, to: Micros| {
-            let responses = seen
-                .iter()
-                .filter(|seen| seen.node == node && seen.via == ListSource::List && seen.asked >= to);
-            responses
+        let first_list = |outage: Outage, to: Micros, is_push: bool| {
+            let Outage::Dead(node) = outage else {
+                return to;
+            };
+            seen.iter()
+                .filter(|seen| seen.node == node && seen.asked >= to)
+                .filter(|seen| matches!(seen.via, ListSource::Push(_)) == is_push)
                 .map(|seen| seen.answered)
-                .min()
-                .unwrap_or(Micros::MAX)
-                .min(to + STARTUP_DURATION_MAX)
+                .fold(to + STARTUP_DURATION_MAX, Micros::min)
         };
         let each = faults.iter().flat_map(|fault| {
             fault.broken.iter().map(|what| FaultPeriod {
                 outage: *what,
                 from: fault.from,
                 to: fault.to,
-                ready: match what {
-                    Outage::Dead(node) => ready(*node, fault.to),
-                    Outage::Paused(_) | Outage::Cut(..) => fault.to,
-                },
+                ready: first_list(*what, fault.to, false),
+                loaded: first_list(*what, fault.to, true),
             })
         });
         Self(each.collect())
@@ -341,6 +342,14 @@ impl FaultPeriods {
     pub fn crash_and_restart_times(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
         let of_it = self.0.iter().filter(move |one| one.outage == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
+    }
+
+    /// True if the node had been restarted, and had not yet served an instance list from its own data.
+    #[must_use]
+    pub fn was_loading(&self, node: usize, at: Micros) -> bool {
+        self.0
+            .iter()
+            .any(|one| one.outage == Outage::Dead(node) && (one.to..=one.loaded).contains(&at))
     }
 
     /// True if the node was dead, starting or paused at any time from `from` to `to`.

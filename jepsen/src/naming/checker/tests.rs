@@ -453,6 +453,30 @@ fn only_unavailable_nodes_may_fail_to_respond() {
 }
 
 #[test]
+fn restarted_node_may_be_loading_until_it_serves_its_own_list() {
+    let history = |pushed_at: u64, wrong: &str| {
+        let mut history = RunRecordBuilder::new()
+            .with_outage(Outage::Dead(1), 1000, 2000)
+            .with_lists(1, None, 2100, 2300)
+            .with_lists(1, None, pushed_at, pushed_at + 1);
+        history.0.seen.last_mut().expect("added").via = ListSource::Push(1);
+        history.0.asked.push(RecordedRequest {
+            node: 1,
+            what: RequestKind::List,
+            way: ClientProtocol::Http,
+            asked: 6000 * MS,
+            answered: 6001 * MS,
+            wrong: Some(wrong.to_owned()),
+        });
+        history
+    };
+    let loading = "503 server is STARTING now, the service registry is loading, please try again later!";
+    history(7000, loading).assert_passes();
+    history(7000, "500").assert_fails("unavailable");
+    history(3000, loading).assert_fails("unavailable");
+}
+
+#[test]
 fn registration_is_lost_only_if_its_node_died_before_replicating_it() {
     let partitioned = |until| {
         RunRecordBuilder::new()
