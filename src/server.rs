@@ -361,7 +361,7 @@ impl Server {
         let answered = clients.wait_for_tasks(shutdown_timeout).await;
         node.begin();
         let stopped = node.wait_for_tasks(shutdown_timeout).await;
-        let closing = tokio::task::spawn_blocking(move || discovery.close());
+        let closing = engine::blocking::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
             tracing::warn!(
                 "the most recently registered instances may not have been saved to disk; clients will \
@@ -457,7 +457,7 @@ fn build_consensus_dependencies(
 
 /// Runs blocking work, such as disk access, on a thread of its own.
 async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> anyhow::Result<T> {
-    tokio::task::spawn_blocking(work)
+    engine::blocking::spawn_blocking(work)
         .await
         .context("a server thread panicked")
 }

@@ -4,6 +4,7 @@
 
 pub mod atomic_file;
 pub mod backup;
+pub mod blocking;
 pub mod capacity;
 pub mod clock;
 pub mod cluster;

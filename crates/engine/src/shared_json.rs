@@ -204,7 +204,7 @@ pub(crate) async fn run_cpu_bound<T: Send + 'static>(
         return work();
     }
     let turn = ENCODING_PERMITS.acquire().await.ok()?;
-    let done = tokio::task::spawn_blocking(move || {
+    let done = crate::blocking::spawn_blocking(move || {
         // The permit is held until the work ends, even if the caller was cancelled.
         let _turn = turn;
         work()

@@ -36,6 +36,11 @@ impl Shutdown {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
+        self.spawn_boxed(Box::pin(task))
+    }
+
+    /// Generic only over the result: tokio would compile 20 KiB of code for each type of task.
+    fn spawn_boxed<T: Send + 'static>(&self, task: Pin<Box<dyn Future<Output = T> + Send>>) -> JoinHandle<T> {
         tokio::spawn(self.tasks.track_future(task))
     }
 
@@ -45,7 +50,6 @@ impl Shutdown {
         self.spawn_boxed_until_shutdown(Box::pin(task));
     }
 
-    /// Not generic: tokio would compile 20 KiB of code for each type of task.
     fn spawn_boxed_until_shutdown(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let token = self.token.child_token();
         drop(self.spawn(async move {

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use raft::Member;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::task::JoinHandle;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use engine::cluster::{Call, CallReply, Credentials, DialError, ExpectedPeer, PeerClient};
@@ -449,13 +450,32 @@ impl PeerQuerier {
     where
         T: DeserializeOwned + Send + 'static,
     {
+        let pending = self.send_query(question, &are_asked);
+        let mut responses = Vec::with_capacity(pending.len());
+        for (member, response) in pending {
+            let response = response.await.ok().flatten();
+            let read = response.and_then(|response| serde_json::from_slice(&response).ok());
+            if read.is_none() {
+                log_missing_response(&member);
+            }
+            responses.push((member, read));
+        }
+        responses
+    }
+
+    /// Starts a task for each selected member. This part is compiled once, and not for each type of response.
+    fn send_query(
+        &self,
+        question: &PeerQuery,
+        are_asked: &dyn Fn(&Member) -> bool,
+    ) -> Vec<(Member, JoinHandle<Option<Bytes>>)> {
         let Some(question) = encode_json(question) else {
             return Vec::new();
         };
         let status = self.consensus.status();
         let members = status.raft.configuration.members.values();
         let others = members.filter(|member| member.id != status.identity.id && are_asked(member));
-        let asked: Vec<_> = others
+        others
             .map(|member| {
                 let credentials = self.credentials.clone();
                 let question = question.clone();
@@ -463,21 +483,7 @@ impl PeerQuerier {
                 let response = async move { query(credentials, &to, question).await };
                 (member.clone(), self.stopping.spawn(response))
             })
-            .collect();
-        let mut responses = Vec::with_capacity(asked.len());
-        for (member, response) in asked {
-            let response = response.await.ok().flatten();
-            let read = response.and_then(|response| serde_json::from_slice(&response).ok());
-            if read.is_none() {
-                tracing::info!(
-                    node = member.id.0,
-                    address = member.address,
-                    "member did not respond to a peer query"
-                );
-            }
-            responses.push((member, read));
-        }
-        responses
+            .collect()
     }
 
     /// Queries only the members that this node is connected to, because unreachable ones would delay the result.
@@ -504,6 +510,14 @@ impl PeerQuerier {
         let to_others = self.query_selected::<()>(question, |member| !is_connected(member));
         let _responses = tokio::join!(to_connected, tokio::time::timeout(UNCONNECTED_WAIT, to_others));
     }
+}
+
+fn log_missing_response(member: &Member) {
+    tracing::info!(
+        node = member.id.0,
+        address = member.address,
+        "member did not respond to a peer query"
+    );
 }
 
 /// Encodes a query or response as JSON. Never `None` in practice, since all these types can be serialized.

@@ -68,7 +68,7 @@ async fn create_first_administrator(handle: &Handle, access: &Access) -> anyhow:
         return Ok(());
     };
     let text = password.expose().to_owned();
-    let password = tokio::task::spawn_blocking(move || PasswordHash::from_password(&text)).await??;
+    let password = engine::blocking::spawn_blocking(move || PasswordHash::from_password(&text)).await??;
 
     let failures = FailureLog::new("initializing access control");
     while is_missing() {

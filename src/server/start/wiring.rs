@@ -414,7 +414,7 @@ async fn report_ai_notices(services: Arc<Services>) {
     loop {
         tokio::time::sleep(AiRegistry::NOTICE_INTERVAL).await;
         let checked = Arc::clone(&services);
-        match tokio::task::spawn_blocking(move || checked.ai.notices()).await {
+        match engine::blocking::spawn_blocking(move || checked.ai.notices()).await {
             Ok(notices) => services.cluster.notices.set_ai_registry(notices),
             Err(error) => tracing::warn!(%error, "failed to check the versions of MCP servers and agents"),
         }

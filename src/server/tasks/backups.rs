@@ -98,7 +98,7 @@ async fn create_current_backup(backups: &Arc<Backups>, plan: &Plan) -> Result<(M
     }
     let backups = Arc::clone(backups);
     let plan = plan.clone();
-    let created = tokio::task::spawn_blocking(move || create_backup(&backups, &plan)).await;
+    let created = engine::blocking::spawn_blocking(move || create_backup(&backups, &plan)).await;
     created.unwrap_or_else(|error| Err(error.to_string()))
 }
 

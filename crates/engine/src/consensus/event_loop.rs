@@ -775,7 +775,7 @@ impl Node {
         self.control.clear();
         // Closing the queue wakes threads that are waiting for space in it. Otherwise joining them would block forever.
         self.events.close();
-        let joined = tokio::task::spawn_blocking(move || {
+        let joined = crate::blocking::spawn_blocking(move || {
             self.log.close();
             self.applier.stop();
             self.loader.stop();

@@ -250,7 +250,7 @@ impl Discovery {
                 continue;
             }
             let this = Arc::clone(&self);
-            let round = tokio::task::spawn_blocking(move || this.save_records_now());
+            let round = crate::blocking::spawn_blocking(move || this.save_records_now());
             if round.await.is_err() {
                 tracing::error!(
                     "stopped saving instances for the next start because the thread panicked: please report this bug"

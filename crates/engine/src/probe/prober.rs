@@ -94,7 +94,7 @@ impl Prober {
             return Err(ProbeResult::Skipped);
         };
         let host = host.to_owned();
-        let looking = tokio::task::spawn_blocking(move || {
+        let looking = crate::blocking::spawn_blocking(move || {
             let address = (host.as_str(), port).to_socket_addrs().ok()?.next();
             drop(room);
             address

@@ -163,7 +163,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
     }
 
     async fn try_reload(self: Arc<Reloadable<T>>, on_new: impl Fn() + Send + 'static) -> Result<(), String> {
-        let reloaded = tokio::task::spawn_blocking(move || self.reload().inspect(|()| on_new())).await;
+        let reloaded = crate::blocking::spawn_blocking(move || self.reload().inspect(|()| on_new())).await;
         reloaded.unwrap_or_else(|_| Err("the reload panicked".to_owned()))
     }
 
@@ -174,7 +174,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
                 .map(|file| FileTimestamp::from_path(file))
                 .collect()
         };
-        tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
+        crate::blocking::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }
 

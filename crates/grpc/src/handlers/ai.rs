@@ -104,7 +104,7 @@ async fn query_mcp<'a>(
                 .expensive_reads
                 .acquire(crate::guard::remote_ip(call), bytes)
                 .await?;
-            let rendered = tokio::task::spawn_blocking(move || {
+            let rendered = engine::blocking::spawn_blocking(move || {
                 let _slot = slot;
                 to_json_field(found.render()?)
             });
@@ -420,7 +420,7 @@ async fn query_prompt<'a>(
         });
     }
     let services = std::sync::Arc::clone(services);
-    let read = tokio::task::spawn_blocking(move || services.ai.resources.prompt_json(&key, &selected));
+    let read = engine::blocking::spawn_blocking(move || services.ai.resources.prompt_json(&key, &selected));
     let prompt = read
         .await
         .map_err(|error| engine::error::Error::Internal(error.to_string()))??;

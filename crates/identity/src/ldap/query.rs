@@ -344,7 +344,7 @@ impl LdapClient {
             return Ok(());
         };
         let password = password.clone();
-        let password = tokio::task::spawn_blocking(move || password.read()).await;
+        let password = engine::blocking::spawn_blocking(move || password.read()).await;
         let password = password.map_err(|error| error.to_string())?;
         let password = password.map_err(|error| error.to_string())?;
         let bound = connection

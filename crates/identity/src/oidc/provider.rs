@@ -145,7 +145,7 @@ impl Provider {
         let description = self.cached_metadata().await?;
         let url = &description.token_endpoint;
         let secret = self.client_secret.clone();
-        let secret = tokio::task::spawn_blocking(move || secret.read()).await;
+        let secret = engine::blocking::spawn_blocking(move || secret.read()).await;
         let secret = secret
             .map_err(|error| error.to_string())?
             .map_err(|error| error.to_string())?;

@@ -67,7 +67,7 @@ impl PasswordVerifier {
         let hash = hash.unwrap_or_else(|| PasswordHash::from_stored_hash(DUMMY_HASH));
         let of = hash.clone();
         let text = password.to_owned();
-        let matches = tokio::task::spawn_blocking(move || of.verify(&text))
+        let matches = engine::blocking::spawn_blocking(move || of.verify(&text))
             .await
             .unwrap_or(false);
         if exists && matches {

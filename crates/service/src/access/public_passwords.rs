@@ -72,7 +72,7 @@ impl PublicPasswords {
             };
             let username = name.to_owned();
             let password = user.password.clone();
-            let checking = tokio::task::spawn_blocking(move || Verdict {
+            let checking = engine::blocking::spawn_blocking(move || Verdict {
                 is_public: password.is_publicly_known(&username),
                 password,
             });

@@ -8,7 +8,7 @@ use engine::error::{Error, Result};
 
 /// Runs `work` on a blocking thread. A panic becomes an internal error.
 pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    let result = tokio::task::spawn_blocking(work).await;
+    let result = engine::blocking::spawn_blocking(work).await;
     result.map_err(|error| Error::Internal(error.to_string()))
 }
 

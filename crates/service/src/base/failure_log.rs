@@ -39,7 +39,7 @@ impl FailureLog {
         T: Send + 'static,
         E: Display + Send + 'static,
     {
-        match tokio::task::spawn_blocking(attempt).await {
+        match engine::blocking::spawn_blocking(attempt).await {
             Ok(attempt) => self.record_result(attempt),
             Err(panic) => self.record_result(Err(panic)),
         }

@@ -323,7 +323,7 @@ impl Configs {
 
     async fn describe_uncloned_resources(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
         let namespaces = self.namespaces.clone();
-        let counted = tokio::task::spawn_blocking(move || {
+        let counted = engine::blocking::spawn_blocking(move || {
             let mut named = BTreeSet::new();
             for source in sources {
                 let counts = namespaces.resource_counts(&source)?;

@@ -217,7 +217,7 @@ impl SecretStore<'_> {
         let visible = self.permissions(caller).visibility_filter_or_empty(Kind::Config);
         let state = Arc::clone(&self.0.state);
         let secret = id.clone();
-        let literal = tokio::task::spawn_blocking(move || {
+        let literal = engine::blocking::spawn_blocking(move || {
             let mut names = Vec::new();
             state.for_each(&Query::all(secret.namespace), &visible, |entry| {
                 if names.len() < CONFIGS_IN_WARNING_MAX

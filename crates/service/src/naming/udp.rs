@@ -209,7 +209,7 @@ impl UdpPushSender {
         if json.len() < BLOCKING_COMPRESSION_THRESHOLD_BYTES {
             return encode_datagram(&json, reference);
         }
-        let work = tokio::task::spawn_blocking(move || encode_datagram(&json, reference));
+        let work = engine::blocking::spawn_blocking(move || encode_datagram(&json, reference));
         work.await.ok().flatten()
     }
 }

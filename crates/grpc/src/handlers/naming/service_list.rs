@@ -52,7 +52,7 @@ async fn list_services(call: &Call, request: &ServiceListRequest<'_>) -> Result<
         .acquire()
         .await
         .map_err(|error| Error::Internal(error.to_string()))?;
-    let encoded = tokio::task::spawn_blocking(move || {
+    let encoded = engine::blocking::spawn_blocking(move || {
         let _permit = permit;
         let (count, keys) = services
             .naming
