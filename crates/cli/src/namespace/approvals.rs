@@ -226,8 +226,17 @@ fn describe_rule_effects(id: &str, rules: &[Rule], wanted: &Rule, view: &Approva
         .iter()
         .any(|group| AI_GROUPS.contains(&group.as_str()))
     {
+        // The new rules need a role. They can only inherit that of the rule for the whole namespace.
+        let inherits_role = rules
+            .iter()
+            .any(|other| other.has_same_patterns(&Rule::default()) && other.role().is_some());
+        let role_flag = if inherits_role {
+            String::new()
+        } else {
+            format!(" --approver-role '{}'", rule.role().unwrap_or("*"))
+        };
         lines.push(format!(
-            "to require approval for MCP servers, agents, prompts and skills: {command} --with-ai"
+            "to require approval for MCP servers, agents, prompts and skills: {command} --with-ai{role_flag}"
         ));
     }
     format!("\n{}{}", lines.join("\n"), format_warnings(&preview.warnings))
