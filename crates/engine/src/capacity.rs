@@ -34,15 +34,6 @@ const MEMORY_BYTES_PER_CONNECTION: usize = 36 << 10;
 /// its actual size.
 pub const MEMORY_BYTES_PER_INSTANCE: usize = 600;
 
-/// The kind of resource that clients watch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WatchKind {
-    /// Configs, watched by listeners.
-    Configs,
-    /// Services, watched by subscriptions.
-    Services,
-}
-
 /// The resource limits of a node, derived from its memory. There is one instance per server.
 #[derive(Debug)]
 pub struct Capacity {
@@ -54,10 +45,8 @@ pub struct Capacity {
     connections_by_files: usize,
     /// Memory used by all configs.
     stored_bytes: AtomicUsize,
-    /// Memory charged to listeners.
-    listener_bytes: AtomicUsize,
-    /// Memory charged to subscriptions.
-    subscription_bytes: AtomicUsize,
+    /// Memory charged to listeners and subscriptions.
+    watch_bytes: AtomicUsize,
 }
 
 impl Default for Capacity {
@@ -77,8 +66,7 @@ impl Capacity {
                 .filter(|max| *max != connections_max_for_memory(memory_bytes)),
             connections_by_files,
             stored_bytes: AtomicUsize::new(0),
-            listener_bytes: AtomicUsize::new(0),
-            subscription_bytes: AtomicUsize::new(0),
+            watch_bytes: AtomicUsize::new(0),
         }
     }
 
@@ -118,25 +106,25 @@ impl Capacity {
         self.budget_bytes(RESPONSE_CACHE_PERCENT)
     }
 
-    /// Memory used by config listeners or service subscriptions, depending on the kind.
-    pub fn watch_bytes(&self, of: WatchKind) -> usize {
-        self.watch_bytes_counter(of).load(Relaxed)
+    /// Memory used by config listeners and service subscriptions.
+    pub fn watch_bytes(&self) -> usize {
+        self.watch_bytes.load(Relaxed)
     }
 
     /// Remaining memory budget for config listeners and service subscriptions.
     pub fn watch_bytes_left(&self) -> usize {
-        let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
-        self.budget_bytes(WATCH_MEMORY_PERCENT).saturating_sub(all)
+        self.budget_bytes(WATCH_MEMORY_PERCENT)
+            .saturating_sub(self.watch_bytes())
     }
 
     /// Counts the memory of new listeners or subscriptions against their budget.
-    pub fn charge_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_bytes_counter(of).fetch_add(bytes, Relaxed);
+    pub fn charge_watch_bytes(&self, bytes: usize) {
+        self.watch_bytes.fetch_add(bytes, Relaxed);
     }
 
     /// Returns the memory of removed listeners or subscriptions to their budget.
-    pub fn release_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
+    pub fn release_watch_bytes(&self, bytes: usize) {
+        self.watch_bytes.fetch_sub(bytes, Relaxed);
     }
 
     fn budget_bytes(&self, percent: usize) -> usize {
@@ -147,13 +135,6 @@ impl Capacity {
             .load(Relaxed)
             .min(config_bytes_max(memory_bytes));
         budget_for_memory(memory_bytes - stored_bytes, percent)
-    }
-
-    fn watch_bytes_counter(&self, of: WatchKind) -> &AtomicUsize {
-        match of {
-            WatchKind::Configs => &self.listener_bytes,
-            WatchKind::Services => &self.subscription_bytes,
-        }
     }
 }
 
@@ -234,14 +215,14 @@ mod tests {
     }
 
     #[test]
-    fn listeners_and_subscriptions_share_one_budget() {
+    fn watches_are_charged_to_their_budget() {
         let capacity = capacity_with_memory(24 * GIB);
         let all = capacity.watch_bytes_left();
-        capacity.charge_watch_bytes(WatchKind::Configs, GIB);
+        capacity.charge_watch_bytes(GIB);
         assert_eq!(capacity.watch_bytes_left(), all - GIB);
-        capacity.charge_watch_bytes(WatchKind::Configs, all - GIB);
+        capacity.charge_watch_bytes(all - GIB);
         assert_eq!(capacity.watch_bytes_left(), 0);
-        capacity.release_watch_bytes(WatchKind::Configs, all);
+        capacity.release_watch_bytes(all);
         assert_eq!(capacity.watch_bytes_left(), all);
     }
 

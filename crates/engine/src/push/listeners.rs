@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use slab::Slab;
 
-use crate::capacity::{Capacity, WatchKind};
+use crate::capacity::Capacity;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 use domain::naming::Filter;
@@ -34,20 +34,16 @@ pub const MEMORY_BYTES_PER_WATCH: usize = 200;
 
 /// The key of a config or service that clients can watch.
 pub trait WatchedName: GroupedKey {
-    /// The memory budget for watches of this key type: config listeners or service subscriptions.
-    const WATCH_KIND: WatchKind;
     /// Memory charged for the first watch of a config or service, in addition to twice the length of its name, in
     /// bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
 impl WatchedName for ConfigKey {
-    const WATCH_KIND: WatchKind = WatchKind::Configs;
     const FIRST_WATCH_BYTES: usize = 512;
 }
 
 impl WatchedName for ServiceKey {
-    const WATCH_KIND: WatchKind = WatchKind::Services;
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
@@ -206,10 +202,8 @@ impl<K: WatchedName, S: WatchData, T> WatchIndex<K, S, T> {
         of_watcher.cost_bytes += Self::first_watch_bytes(name) + data_bytes;
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
-        self.capacity.charge_watch_bytes(
-            K::WATCH_KIND,
-            Self::watch_memory_bytes(name, position) + data_bytes,
-        );
+        self.capacity
+            .charge_watch_bytes(Self::watch_memory_bytes(name, position) + data_bytes);
         (slot, at_key.name.clone())
     }
 
@@ -235,10 +229,8 @@ impl<K: WatchedName, S: WatchData, T> WatchIndex<K, S, T> {
         }
         self.watches -= 1;
         let data_bytes = watch.seen.variable_bytes();
-        self.capacity.release_watch_bytes(
-            K::WATCH_KIND,
-            Self::watch_memory_bytes(&key.name, key.watches.len()) + data_bytes,
-        );
+        self.capacity
+            .release_watch_bytes(Self::watch_memory_bytes(&key.name, key.watches.len()) + data_bytes);
         self.watchers[watcher.0].cost_bytes -= Self::first_watch_bytes(&key.name) + data_bytes;
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
@@ -322,8 +314,8 @@ impl<K: WatchedName, S: WatchData, T> WatchIndex<K, S, T> {
         let old_bytes = std::mem::replace(&mut watch.seen, seen).variable_bytes();
         if new_bytes != old_bytes {
             watcher.cost_bytes = watcher.cost_bytes + new_bytes - old_bytes;
-            self.capacity.charge_watch_bytes(K::WATCH_KIND, new_bytes);
-            self.capacity.release_watch_bytes(K::WATCH_KIND, old_bytes);
+            self.capacity.charge_watch_bytes(new_bytes);
+            self.capacity.release_watch_bytes(old_bytes);
         }
     }
 
@@ -358,9 +350,9 @@ impl<K: WatchedName, S: WatchData, T> WatchIndex<K, S, T> {
         self.watches
     }
 
-    /// Memory charged to all watches, in bytes.
+    /// Memory charged to all watches of the node, in bytes.
     pub fn charged_bytes(&self) -> usize {
-        self.capacity.watch_bytes(K::WATCH_KIND)
+        self.capacity.watch_bytes()
     }
 
     /// True if a watcher may add watches, which is the case while it uses less than a quarter of the remaining memory

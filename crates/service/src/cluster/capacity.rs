@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::notices::Notice;
-use engine::capacity::{Capacity, LimitUsage, WatchKind};
+use engine::capacity::{Capacity, LimitUsage};
 use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
 use engine::metrics::{GrpcMetrics, MetricsWriter, names, process};
 
@@ -37,8 +37,7 @@ impl CapacityGauges {
             .open
             .load(Relaxed)
             .saturating_sub(self.grpc.peers.load(Relaxed));
-        let kinds = [WatchKind::Configs, WatchKind::Services];
-        let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
+        let watch_bytes = capacity.watch_bytes();
         let registry_bytes = figures.registry_bytes;
         let shares = [
             LimitUsage::new(

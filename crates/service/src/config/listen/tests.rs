@@ -10,7 +10,7 @@ use super::*;
 use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Event;
-use engine::capacity::{Capacity, WatchKind};
+use engine::capacity::Capacity;
 use parking_lot::Mutex;
 
 pub(crate) fn key(name: &str) -> ConfigKey {
@@ -360,8 +360,7 @@ async fn short_poll_waits_only_for_read_index() {
 #[tokio::test(start_paused = true)]
 async fn rejection_above_watch_limit_is_delayed() {
     let node = ScriptedNode::new(&[]);
-    node.capacity
-        .charge_watch_bytes(WatchKind::Configs, node.capacity.watch_bytes_left());
+    node.capacity.charge_watch_bytes(node.capacity.watch_bytes_left());
     let started = clock::now();
     assert!(matches!(node.poll(&[("a", "")]).await, Err(Error::Overloaded(_))));
     assert!(started.elapsed() >= Duration::from_secs(1));

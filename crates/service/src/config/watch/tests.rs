@@ -12,7 +12,6 @@ use crate::config::listen::tests::{ScriptedNode, key, md5};
 use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::Md5;
 use domain::state::Event;
-use engine::capacity::WatchKind;
 
 mod permissions;
 mod renotify;
@@ -598,8 +597,7 @@ async fn ten_thousand_keys_in_one_request() {
 #[tokio::test(start_paused = true)]
 async fn listen_above_watch_limit_is_rejected() {
     let node = ScriptedNode::new(&[]);
-    node.capacity
-        .charge_watch_bytes(WatchKind::Configs, node.capacity.watch_bytes_left());
+    node.capacity.charge_watch_bytes(node.capacity.watch_bytes_left());
     let watch = open_test_watch(&node, "ip");
     let rejected = send_listen_request(&node, &watch, &[("a", "")]).await;
     assert!(matches!(rejected, Err(Error::Overloaded(_))), "{rejected:?}");
