@@ -43,22 +43,16 @@ pub(crate) struct BlockedCompaction {
     pub(crate) removals_help: bool,
 }
 
-/// Size of the live rows, which no compaction can remove. Measured while space is low.
-#[derive(Clone, Copy)]
-pub(crate) struct LiveRowsSize {
-    pub(crate) bytes: u64,
-    /// Applied index at which the size was measured.
-    pub(crate) index: Index,
-}
-
 /// Upper estimates of the size that a full compaction writes.
 #[derive(Clone, Copy)]
 struct FullCompactionEstimate {
     /// Version of the LSM manifest that the estimate is based on.
     manifest: u64,
+    /// Applied index that the estimate is based on.
+    index: Index,
     stored_bytes: u64,
     /// Size of the live rows once the write buffer is flushed.
-    live: LiveRowsSize,
+    live_bytes: u64,
 }
 
 impl Store {
@@ -163,22 +157,22 @@ impl Store {
         }
     }
 
-    /// Runs a full compaction if there is enough space, and records the size of the live rows.
+    /// Runs a full compaction if there is enough space.
     fn compact_to_free_space(
         &self,
         counted: &mut Option<FullCompactionEstimate>,
     ) -> Result<Option<BlockedCompaction>, StorageError> {
-        let (index, levels) = (self.flushed_index(), self.tree.levels());
+        let levels = self.tree.levels();
         let mut cost_bytes = levels.total_bytes();
         if cost_bytes > 0 && self.disk_budget.check_space_for_compaction(cost_bytes).is_err() {
             // Most of the data may be deleted rows, in which case the compaction writes far less than the table size.
-            let FullCompactionEstimate {
-                stored_bytes, live, ..
-            } = *counted.insert(self.estimate_full_compaction(*counted)?);
-            cost_bytes = stored_bytes;
+            let estimate = *counted.insert(self.estimate_full_compaction(*counted)?);
+            cost_bytes = estimate.stored_bytes;
             if let Err(shortage) = self.disk_budget.check_space_for_compaction(cost_bytes) {
-                self.set_live_rows_size(live);
-                let removals_help = self.disk_budget.check_space_for_compaction(live.bytes).is_ok();
+                let removals_help = self
+                    .disk_budget
+                    .check_space_for_compaction(estimate.live_bytes)
+                    .is_ok();
                 if removals_help {
                     self.seal_buffer_if_large_enough(1)?;
                 }
@@ -191,8 +185,6 @@ impl Store {
         if !levels.is_fully_compacted() {
             self.run_compaction(CompactionPlan::All, cost_bytes)?;
         }
-        let bytes = self.tree.levels().total_bytes();
-        self.set_live_rows_size(LiveRowsSize { bytes, index });
         Ok(None)
     }
 
@@ -228,10 +220,10 @@ impl Store {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();
         let index = gathered.applied.id.index;
-        if let Some(last) = last.filter(|last| (last.manifest, last.live.index) == (manifest, index)) {
+        if let Some(last) = last.filter(|last| (last.manifest, last.index) == (manifest, index)) {
             return Ok(last);
         }
-        let (mut stored_bytes, mut bytes) = (0, 0);
+        let (mut stored_bytes, mut live_bytes) = (0, 0);
         for row in snapshot.iter(&self.tree.keyspace) {
             let (key, value) = row.into_inner().map_err(|source| self.convert_error(source))?;
             let row_bytes = |value: &[u8]| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64;
@@ -239,12 +231,13 @@ impl Store {
                 .get(&key)
                 .map(|newer| newer.as_deref().map_or(0, row_bytes));
             stored_bytes += row_bytes(&value);
-            bytes += row_bytes(&value).min(newer.unwrap_or(u64::MAX));
+            live_bytes += row_bytes(&value).min(newer.unwrap_or(u64::MAX));
         }
         Ok(FullCompactionEstimate {
             manifest,
+            index,
             stored_bytes,
-            live: LiveRowsSize { bytes, index },
+            live_bytes,
         })
     }
 

@@ -74,11 +74,6 @@ pub struct WriterMetrics {
     pub mark_writes: AtomicU64,
     /// Free bytes on the volume at the last check.
     pub free_bytes: AtomicU64,
-    /// While space is low: size of the rows that must be deleted, because compactions alone cannot free enough space.
-    pub excess_bytes: AtomicU64,
-    /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Load this field before
-    /// `excess_bytes`.
-    pub excess_index: AtomicU64,
     /// Set to 1 after a log write or sync has failed.
     pub failed: AtomicU64,
     /// Last synced index.
@@ -98,8 +93,6 @@ impl WriterMetrics {
             batch_entries: Histogram::new(&BATCH_SIZE_BUCKETS),
             mark_writes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
-            excess_bytes: AtomicU64::new(0),
-            excess_index: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             durable_index: AtomicU64::new(0),
             first_index: AtomicU64::new(0),

@@ -319,26 +319,6 @@ impl SpaceMonitor {
         self.last_measurement.free_bytes
     }
 
-    /// Size of the rows that must be deleted so that writes are accepted after the next compaction. `tables_bytes` is
-    /// the total table size, of which `live_bytes` survive a compaction. A deleted row counts twice: it frees its own
-    /// space, and reduces the space that compactions need.
-    pub(crate) fn bytes_to_delete(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
-        let SpaceMeasurement {
-            free_bytes,
-            needed_bytes,
-            reserve_bytes,
-        } = self.last_measurement;
-        let free_after = (free_bytes + tables_bytes).saturating_sub(live_bytes);
-        let needed_after = needed_bytes
-            .saturating_sub(tables_bytes)
-            .saturating_add(live_bytes);
-        let missing_after = recovery_threshold(reserve_bytes)
-            .saturating_add(needed_after)
-            .saturating_sub(free_after);
-        let missing_for_merge = (live_bytes + reserve_bytes / 2).saturating_sub(free_bytes);
-        missing_after.div_ceil(2).max(missing_for_merge)
-    }
-
     /// Free space below which writes are rejected: the free-space reserve plus the size written by the next compaction.
     pub(crate) fn required_free_bytes(&self) -> u64 {
         self.last_measurement
@@ -428,21 +408,6 @@ mod tests {
         assert_eq!(
             next_disk_space_level(DiskSpaceLevel::Ample, measure(249, 0)),
             DiskSpaceLevel::Critical
-        );
-    }
-
-    #[test]
-    fn excess_bytes_excludes_already_deleted_rows() {
-        let room = DiskBudget::new(statvfs(Path::new(".")), None);
-        let mut watch = SpaceMonitor::new(Arc::new(room));
-        watch.last_measurement = measure(2_900, 900);
-        assert_eq!(watch.bytes_to_delete(2_000, 300), 0, "the merge alone makes room");
-        assert_eq!(watch.bytes_to_delete(2_000, 2_000), 175);
-        watch.last_measurement.free_bytes = 600;
-        assert_eq!(
-            watch.bytes_to_delete(2_000, 2_000),
-            1_900,
-            "the merge itself must fit"
         );
     }
 

@@ -40,10 +40,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use fjall::Snapshot;
-use raft::{Index, LogPosition};
+use raft::LogPosition;
 
 use crate::commit_rows::RowChanges;
-use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN};
 use crate::database;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
@@ -148,8 +148,6 @@ struct BufferState {
     has_compaction_work: bool,
     /// Set if there is not enough disk space for the next compaction.
     blocked_compaction: Option<BlockedCompaction>,
-    /// The latest size of the live rows, measured while disk space was low.
-    live: Option<LiveRowsSize>,
     /// Lowest SST file number that a failed flush or compaction may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
@@ -270,7 +268,6 @@ impl Store {
                 idle_flush_requested: false,
                 has_compaction_work: false,
                 blocked_compaction: None,
-                live: None,
                 unfinished_from: None,
                 failure: None,
                 closing: false,
@@ -301,11 +298,6 @@ impl Store {
     /// The position up to which the rows are durable.
     pub(crate) fn durable_position(&self) -> LogPosition {
         self.lock_buffers().durable
-    }
-
-    /// Index of the last log entry whose rows are flushed.
-    pub(crate) fn flushed_index(&self) -> Index {
-        self.lock_buffers().stored.id.index
     }
 
     /// A consistent view of the buffered rows with their applied log position, and of the stored rows.
@@ -471,17 +463,6 @@ impl Store {
     /// Records whether the next compaction is blocked. Returns whether it was blocked before.
     pub(crate) fn set_compaction_blocked(&self, stuck: Option<BlockedCompaction>) -> bool {
         std::mem::replace(&mut self.lock_buffers().blocked_compaction, stuck).is_some()
-    }
-
-    pub(crate) fn set_live_rows_size(&self, live: LiveRowsSize) {
-        self.lock_buffers().live = Some(live);
-    }
-
-    /// The size of the live rows; `None` if it has not been measured since space became low.
-    pub(crate) fn live_rows_size(&self) -> Option<LiveRowsSize> {
-        let mut layers = self.lock_buffers();
-        layers.live = layers.live.filter(|_| self.disk_budget.is_low_on_space());
-        layers.live
     }
 
     fn wake_compaction_thread(&self) {

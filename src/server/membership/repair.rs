@@ -150,7 +150,6 @@ mod tests {
             folder: (letter != 's').then(|| DataDirState {
                 counts: letter != 'c',
                 damage: Vec::from_iter(matches!(letter, 'd' | 'D' | 'f').then(String::new)),
-                ..DataDirState::default()
             }),
             ..MemberState::default()
         };

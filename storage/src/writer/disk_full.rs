@@ -5,7 +5,7 @@
 //! waits until there is space to retry the batch. Meanwhile the node serves reads.
 
 use std::path::Path;
-use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use raft::DiskSpaceLevel;
@@ -130,14 +130,8 @@ impl Writer<'_> {
             pending_bytes = pending_bytes.max(self.state.disk_budget.free_bytes());
         }
         let changed = self.state.space.measure(pending_bytes);
-        let (space, metrics) = (&self.state.space, &self.state.metrics);
-        metrics.free_bytes.store(space.free_bytes(), Relaxed);
-        let live = store.live_rows_size();
-        let excess = live.map(|live| space.bytes_to_delete(self.state.tables.size_bytes(), live.bytes));
-        metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
-        metrics
-            .excess_index
-            .store(live.map_or(0, |live| live.index.0), Release);
+        let space = &self.state.space;
+        self.state.metrics.free_bytes.store(space.free_bytes(), Relaxed);
         if space.level() == DiskSpaceLevel::Ample {
             self.state.ballast.fill();
         }

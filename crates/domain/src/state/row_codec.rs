@@ -619,7 +619,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
 
 /// Reads the day of a history row, from which its age is counted for retention.
 pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
-    Ok(read_history_id_and_day(row)?.day)
+    Ok(read_history_stamp(row)?.day)
 }
 
 /// When a history row was written.
@@ -641,11 +641,8 @@ pub(super) fn read_history_stamp(row: Bytes) -> Result<HistoryStamp, RowError> {
 
 /// Reads the ID and day of a history row.
 pub(super) fn read_history_id_and_day(row: Bytes) -> Result<super::HistoryRetentionBoundary, RowError> {
-    let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;
-    Ok(super::HistoryRetentionBoundary {
-        id: row.nid,
-        day: row.day,
-    })
+    let HistoryStamp { id, day, .. } = read_history_stamp(row)?;
+    Ok(super::HistoryRetentionBoundary { id, day })
 }
 
 pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistoryRow, RowError> {

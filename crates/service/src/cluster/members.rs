@@ -1,7 +1,7 @@
 //! State of all members, and changes of the membership, for consoles. `rnacos cluster` offers the same on the command
 //! line.
 
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use raft::{Change, DiskSpaceLevel, Member, NodeId, RoleKind};
@@ -114,11 +114,6 @@ pub struct DataDirState {
     pub counts: bool,
     /// A message for each corrupt file.
     pub damage: Vec<String>,
-    /// While disk space is low: bytes of data that must be deleted, because compaction alone frees too
-    /// little.
-    pub excess_bytes: u64,
-    /// The last log index that `excess_bytes` takes into account; 0 until it is known.
-    pub excess_index: u64,
 }
 
 impl Cluster {
@@ -197,8 +192,6 @@ impl Cluster {
         DataDirState {
             counts: is_sound && is_current && status.space == DiskSpaceLevel::Ample,
             damage: self.state.table_verifier().latest_report().corruption_messages(),
-            excess_index: self.node.writer.excess_index.load(Acquire),
-            excess_bytes: self.node.writer.excess_bytes.load(Relaxed),
         }
     }
 
