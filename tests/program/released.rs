@@ -116,7 +116,10 @@ fn released_metrics_still_exist() {
 }
 
 /// Routes whose HTTP status has changed on purpose, or that were removed: method, path and current status.
-const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
+const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 2] = [
+    ("GET", "/v3/console/rnacos/configs/compared", 404),
+    ("GET", "/v3/console/rnacos/configs/mapping", 404),
+];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
 #[test]

@@ -36,43 +36,10 @@ async fn publish(server: &TestServer, namespace: &str, data_id: &str, content: &
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn namespaces_are_compared_and_deleted_configs_listed() {
+async fn deleted_configs_are_listed() {
     let server = start_server().await;
-    for (namespace, data_id, content) in [
-        ("public", "same", "1"),
-        ("prod", "same", "1"),
-        ("public", "changed", "2"),
-        ("prod", "changed", "1"),
-        ("public", "new", "1"),
-        ("prod", "old", "1"),
-    ] {
-        publish(&server, namespace, data_id, content).await;
-    }
-    let target = "/nacos/v3/console/rnacos/configs/compared?from=public&to=prod&pageNo=1&pageSize=9";
-    let found = get_when_ready(&server, target).await;
-    assert_eq!(
-        (&found["equal"], &found["differing"]["totalCount"]),
-        (&json!(1), &json!(3))
-    );
-    let items = found["differing"]["pageItems"].as_array().expect("a page");
-    let shown: Vec<_> = items
-        .iter()
-        .map(|it| {
-            (
-                it["dataId"].as_str().expect("a name"),
-                it["from"].is_null(),
-                it["to"].is_null(),
-            )
-        })
-        .collect();
-    assert_eq!(
-        shown,
-        [
-            ("changed", false, false),
-            ("new", false, true),
-            ("old", true, false)
-        ]
-    );
+    publish(&server, "public", "kept", "1").await;
+    publish(&server, "prod", "old", "1").await;
 
     let deleted = "/nacos/v3/console/rnacos/configs/deleted?pageNo=1&pageSize=9";
     assert_eq!(get_when_ready(&server, deleted).await["totalCount"], 0);

@@ -18,11 +18,6 @@ export type ConfigHit = Schemas['FoundConfig'];
 
 export type Config = Schemas['ConfigDetail'];
 
-/** A config of one of two namespaces that are compared. */
-export type Side = Schemas['ComparedVersion'];
-
-export type Diff = Schemas['ConfigDifference'];
-
 export type Deleted = Schemas['DeletedConfig'];
 
 export type GrayVersion = Omit<Schemas['GrayVersion'], 'base'>;

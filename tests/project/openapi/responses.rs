@@ -159,7 +159,6 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
         "content=x&withText=true&withoutAi=true&pageNo=1&pageSize=9",
     )
     .await;
-    api.call("compareNamespaces", "from=public&to=prod").await;
     api.call(
         "compareEnvironments",
         "namespaces=public,prod&withText=true&overlapping=true",
@@ -242,14 +241,6 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
     api.call_with_body("findPushConflicts", "", pushed).await;
     let adopted = json!({"revisions": [{"groupName": "g", "dataId": "a", "revision": 1}]});
     api.call_with_body("adoptConfigRevisions", "", adopted).await;
-    let mapping = json!([{"groupName": "mapping", "dataId": "com.example.Api", "content": "shop"}]);
-    api.call_with_body("createRelease", "", json!({"changes": mapping}))
-        .await;
-    api.call(
-        "getPromotedMapping",
-        "groupName=mapping&dataId=com.example.Api&content=pay",
-    )
-    .await;
     api.call("updateProposal", &format!("{id}&action=comment&text=ready"))
         .await;
     let proposal = format!(

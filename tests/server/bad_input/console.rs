@@ -79,12 +79,6 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             unparsable_value_case("out=perhaps", "boolean"),
         ],
     );
-    let mut compared = pagination_cases("from=public&to=public");
-    compared.extend([
-        missing_param_case("from"),
-        case("from=public", 400, "Required request parameter 'to'"),
-    ]);
-    row("GET", "/v3/console/rnacos/configs/compared", compared);
     row("GET", "/v3/console/rnacos/configs/deleted", pagination_cases(""));
     let mut stages = pagination_cases("namespaces=public,dev");
     stages.extend([
@@ -410,11 +404,6 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         ];
         row("GET", rollback, cases);
     }
-    row(
-        "GET",
-        "/v3/console/rnacos/configs/mapping",
-        vec![case("groupName=g&dataId=a", 400, "content")],
-    );
     for promotion in [
         "/v3/admin/rnacos/configs/promotion",
         "/v3/console/rnacos/configs/promotion",

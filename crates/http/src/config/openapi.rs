@@ -89,11 +89,6 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     /// Like `planPromotion`, in the admin API.
     Post "/v3/admin/rnacos/configs/promotion" planAdminPromotion (PromotionRequest) => v3_json::<PromotionPlan>();
 
-    /// Returns the content that a promotion gives to a Dubbo mapping, or null if the config is not one.
-    Get "/v3/console/rnacos/configs/mapping" getPromotedMapping [CONFIG_KEY_PARAMETERS] {
-        Required "content": String, "The applications in the source namespace, separated by commas.";
-    } => v3_json::<Option<String>>();
-
     /// Lists the change proposals that the user may read.
     Get "/v3/console/rnacos/proposals" listProposals {
         Optional "id": u64, "Returns only the change proposal with this ID.";

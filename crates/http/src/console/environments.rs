@@ -8,7 +8,6 @@ use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
 use domain::api::configs::{EnvironmentCellJson, EnvironmentRowJson, EnvironmentsJson};
-use domain::follow::{is_mapping_name, keep_providers};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 use rnacos_service::config::environments::{
@@ -19,7 +18,6 @@ use rnacos_service::search_pattern::SearchPattern;
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/configs/stages" Console ConfigList Log V3 compare_environments;
-    Get "/v3/console/rnacos/configs/mapping" Console ConfigRead Log V3 promoted_mapping;
 };
 
 /// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without
@@ -142,13 +140,4 @@ fn config_row_json<'a>(
         environment_keys,
         cells,
     }
-}
-
-/// The content of a Dubbo mapping after a promotion of `content`, or null for another config.
-fn promoted_mapping(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config_key()?;
-    let copied = call.params.required("content")?;
-    let existing = call.services.configs.detail(&key)?;
-    let mapping = existing.filter(|_| is_mapping_name(key.group(), key.data_id()));
-    call.reply(mapping.and_then(|it| keep_providers(copied, &it.entry.text())))
 }

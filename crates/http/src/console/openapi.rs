@@ -11,9 +11,7 @@ use super::cluster::ClusterClientsJson;
 use super::dependencies::ProcessPageJson;
 use super::dns::ServiceDnsJson;
 use super::offline_instances::InstanceRefJson;
-use super::preview::{
-    ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
-};
+use super::preview::{ConfigPermissionsJson, DeletedConfigJson, NotifiedListenersJson};
 use super::search::{FoundServiceJson, SummaryJson};
 use super::service_outages::PageWithUnavailableServices;
 use super::session::SessionJson;
@@ -180,12 +178,6 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "withText": bool,
             "Includes the full content of each config that matches the `content` filter.";
     } => v3_json::<Page<FoundConfigJson<'_>>>();
-
-    /// Lists the configs that differ between two namespaces.
-    Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGINATION_PARAMETERS] {
-        Required "from": String, "The source namespace.";
-        Required "to": String, "The target namespace.";
-    } => v3_json::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
 
     /// Lists the configs of several namespaces side by side.
     Get "/v3/console/rnacos/configs/stages" compareEnvironments [EXCLUDE_AI_PARAMETERS, PAGINATION_PARAMETERS] {

@@ -1,6 +1,5 @@
-//! Information that the console shows before a change: the user's permissions, differences between namespaces, clients
-//! that a gray version would reach, and deleted configs. After a change, it shows which clients have the newest
-//! version.
+//! Information that the console shows before a change: the user's permissions, clients that a gray version would reach,
+//! and deleted configs. After a change, it shows which clients have the newest version.
 
 use std::sync::Arc;
 
@@ -15,17 +14,15 @@ use domain::access::{Action, Kind, Resource};
 use domain::api::configs::ConfigKeyJson;
 use domain::api::listeners::ClusterDeliveryStatus;
 use domain::application_data::is_internal_ai_config;
-use domain::config::{ConfigHistoryRow, Entry};
+use domain::config::ConfigHistoryRow;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
-use rnacos_service::config::preview::ConfigDifference;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/admin/cs/config/listener/clients" Admin   ConfigRead Log     V3 list_listeners;
     Post "/v3/admin/cs/config/rights"           Admin   Checked    Log     V3 list_unwritable_configs;
-    Get  "/v3/console/rnacos/configs/compared"  Console ConfigList Log     V3 compare_namespaces;
     Get  "/v3/console/rnacos/configs/deleted"   Console ConfigList Log     V3 list_deleted_configs;
     Get  "/v3/console/rnacos/configs/listeners" Console ConfigRead Log     V3 list_listeners;
     Put  "/v3/console/rnacos/configs/listeners" Console ConfigWrite Log    V3 notify_outdated_listeners;
@@ -40,66 +37,6 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
     let given = params.get(name).map(str::trim).filter(|text| !text.is_empty());
     given.ok_or(Error::missing_parameter(name))
-}
-
-fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = parse_page_v3(&call.params)?;
-    let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
-    let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
-    let seen_from = call.visibility_filter(Kind::Config, Some(&from))?;
-    let seen_to = call.visibility_filter(Kind::Config, Some(&to))?;
-    call.reply_with_list(move |services, list| {
-        let (all, equal) = services
-            .configs
-            .compare_namespaces(&from, &seen_from, &to, &seen_to);
-        let differing = page.paginate(all);
-        list.reply(NamespaceDiffJson {
-            equal,
-            differing: PageJson::with_lazy_items(&differing, diff_json),
-        })
-    })
-}
-
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[schemars(rename = "NamespaceComparison")]
-pub(super) struct NamespaceDiffJson<Items> {
-    equal: usize,
-    differing: Items,
-}
-
-/// A config that differs between two namespaces. The version for a namespace is null if the config does not exist
-/// there.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct ConfigDifferenceJson<'a> {
-    group_name: Option<&'a str>,
-    data_id: Option<&'a str>,
-    from: Option<ComparedVersionJson>,
-    to: Option<ComparedVersionJson>,
-}
-
-/// The version of a config in one of the two compared namespaces.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct ComparedVersionJson {
-    id: String,
-    modified_ms: i64,
-}
-
-fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
-    let side = |entry: &Option<Arc<Entry>>| {
-        entry.as_ref().map(|entry| ComparedVersionJson {
-            id: entry.id.0.to_string(),
-            modified_ms: entry.modified_ms,
-        })
-    };
-    let key = found.from.as_ref().or(found.to.as_ref()).map(|entry| &entry.key);
-    ConfigDifferenceJson {
-        group_name: key.map(|key| key.group()),
-        data_id: key.map(|key| key.data_id()),
-        from: side(&found.from),
-        to: side(&found.to),
-    }
 }
 
 fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {

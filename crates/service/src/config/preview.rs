@@ -1,31 +1,18 @@
-//! Previews before a change: the diff between two namespaces, the clients that would see a gray version, and the
-//! deleted configs that can be restored.
+//! Previews before a change: the clients that would see a gray version, and the deleted configs that can be restored.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigListenerReports, Configs};
 use crate::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
-use domain::config::{
-    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_expression,
-};
+use domain::config::{ConfigHistoryRow, GrayRule, LABEL_PRIORITY, RULE_VERSION, RuleKind, label_expression};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
 /// Maximum number of addresses returned for the clients that would see a gray version.
 const GRAY_MATCH_ADDRESSES_MAX: usize = 20;
-
-/// A config that differs between two namespaces.
-#[derive(Clone, Debug)]
-pub struct ConfigDifference {
-    /// The config in the source namespace; `None` if it exists only in the target.
-    pub from: Option<Arc<Entry>>,
-    /// The config in the target namespace; `None` if it exists only in the source.
-    pub to: Option<Arc<Entry>>,
-}
 
 /// The listeners of a config, and those of them that would see a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -40,44 +27,6 @@ pub struct GrayRuleMatches {
 }
 
 impl Configs {
-    /// Configs that differ between two namespaces, sorted by group and Data ID, and the number of identical ones.
-    pub fn compare_namespaces(
-        &self,
-        from: &NamespaceId,
-        seen_from: &VisibilityFilter,
-        to: &NamespaceId,
-        seen_to: &VisibilityFilter,
-    ) -> (Vec<ConfigDifference>, usize) {
-        let all = |namespace: &NamespaceId, visible: &VisibilityFilter| {
-            let mut found = BTreeMap::new();
-            self.state
-                .for_each(&Query::all(namespace.clone()), visible, |entry| {
-                    let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
-                    found.insert(name, entry);
-                });
-            found
-        };
-        let from = all(from, seen_from);
-        let mut to = all(to, seen_to);
-        let mut equal = 0;
-        let mut differences = BTreeMap::new();
-        for (name, one) in from {
-            let other = to.remove(&name);
-            if other.as_ref().is_some_and(|other| other.md5 == one.md5) {
-                equal += 1;
-                continue;
-            }
-            let from = Some(one);
-            differences.insert(name, ConfigDifference { from, to: other });
-        }
-        let only_there = to.into_iter().map(|(name, other)| {
-            let to = Some(other);
-            (name, ConfigDifference { from: None, to })
-        });
-        differences.extend(only_there);
-        (differences.into_values().collect(), equal)
-    }
-
     /// Deleted configs that can be restored, latest first. For each, returns the history row of its deletion.
     ///
     /// # Errors
