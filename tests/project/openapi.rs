@@ -252,7 +252,7 @@ fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &S
     assert_eq!(
         own.is_some(),
         openapi::requires_description(route),
-        "{:?} {}: a route that Nacos does not have needs an entry in the `openapi` module of its topic",
+        "{:?} {}: a route that Nacos does not have must be declared with `extension_routes!`",
         route.method,
         route.path
     );
@@ -335,10 +335,4 @@ fn operation_ids_are_unique() {
         }
     }
     assert_eq!(seen.len(), ROUTES.len());
-    let described = ROUTES.iter().filter(|route| openapi::requires_description(route));
-    assert_eq!(
-        route_table::operations().count(),
-        described.count(),
-        "a description has no route"
-    );
 }

@@ -1,10 +1,9 @@
 //! `/v1/auth`, `/v3/auth`: logins, users, roles and permissions (nacos-protocol.md, "Authentication").
 
-mod audit;
-mod extensions;
-mod oidc;
-pub(super) mod openapi;
-mod users;
+pub(super) mod audit;
+pub(super) mod extensions;
+pub(super) mod oidc;
+pub(super) mod users;
 
 use std::sync::Arc;
 
@@ -14,8 +13,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::dialect::Dialect;
+use super::extension_routes::{extension_routes, parameters};
 use super::handler_output::HandlerOutput;
-use super::openapi::NacosResponse;
+use super::openapi::{NacosResponse, json};
 use super::pagination::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT_PLAIN_UTF8};
 use super::routes::{Call, Route, Verb, route_table};
@@ -29,13 +29,7 @@ use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, I
 use rnacos_service::{Caller, Services};
 
 /// Routes of this module.
-pub(super) static ROUTE_TABLE: &[&[Route]] = &[
-    AUTH_ROUTE_TABLE,
-    extensions::ROUTE_TABLE,
-    audit::ROUTE_TABLE,
-    oidc::ROUTE_TABLE,
-    users::ROUTE_TABLE,
-];
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[AUTH_ROUTE_TABLE, oidc::ROUTE_TABLE];
 
 /// Response types of the routes that Nacos also has.
 #[rustfmt::skip]
@@ -49,8 +43,8 @@ pub(super) static NACOS_RESPONSES: &[NacosResponse] = &[
 
 #[rustfmt::skip]
 static AUTH_ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v1/auth/login"                     Classic Open        Nothing V1 login [BeforeLogin, CrossSite, BindsClient];
-    Post   "/v1/auth/users/login"               Classic Open        Nothing V1 login [BeforeLogin, CrossSite, BindsClient];
+    Post   "/v1/auth/login"                     Classic Open        Nothing V1 login_v1 [BeforeLogin, CrossSite, BindsClient];
+    Post   "/v1/auth/users/login"               Classic Open        Nothing V1 login_v1 [BeforeLogin, CrossSite, BindsClient];
     Post   "/v1/auth/users/admin"               Classic Open        Nothing V1 create_first_admin;
     Post   "/v1/auth/admin"                     Classic Open        Nothing V1 create_first_admin;
     Post   "/v1/auth"                           Classic Users       Leader  V1 create_user;
@@ -70,7 +64,6 @@ static AUTH_ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v1/auth/permissions"               Classic Users       Leader  V1 grant_permission;
     Delete "/v1/auth/permissions"               Classic Users       Leader  V1 revoke_permission;
     Get    "/v1/auth/permissions"               Classic Users       Nothing V1 list_permissions;
-    Post   "/v3/auth/user/login"                Auth    Open        Nothing V3 login [BeforeLogin, CrossSite, BindsClient];
     Post   "/v3/auth/user/admin"                Auth    Open        Nothing V3 create_first_admin;
     Post   "/v3/auth/user"                      Auth    Users       Leader  V3 create_user;
     Put    "/v3/auth/user"                      Auth    OwnPassword Leader  V3 set_password;
@@ -87,14 +80,35 @@ static AUTH_ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/auth/permission"                Auth    Users       Nothing V3 has_permission;
 };
 
+extension_routes! {
+    /// Logs in, and returns an access token.
+    Post "/v3/auth/user/login" Auth Open Nothing V3 [BeforeLogin, CrossSite, BindsClient]
+        login: login(LoginParams) => json::<AccessTokenJson<'_>>();
+}
+
+parameters! {
+    struct LoginParams {
+        /// The user.
+        Required username "username": String,
+        /// The password.
+        Required password "password": String,
+    }
+}
+
+fn login_v1(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = call.parse()?;
+    login(call, params)
+}
+
 /// POST `/login`: the response is the same in all API versions. The console identifies itself with a header; it gets an
 /// error for a wrong password even while applications need no authentication.
-fn login(call: Call<'_>) -> Result<HandlerOutput> {
+fn login(call: Call<'_>, params: LoginParams) -> Result<HandlerOutput> {
     let services = call.services;
     let request = call.request;
-    let params = &call.params;
-    let user = params.required("username")?.to_owned();
-    let password = params.required("password")?.to_owned();
+    let LoginParams {
+        username: user,
+        password,
+    } = params;
     let from = guard::trusted_client_ip(request);
     let strict = request.header(cookie::CONSOLE_HEADER).is_some();
     let services = Arc::clone(services);

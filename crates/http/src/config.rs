@@ -9,23 +9,22 @@ mod change_json;
 mod client_metrics;
 mod gray;
 mod history;
-mod history_trim;
+pub(super) mod history_trim;
 mod history_v3;
 mod import_export;
-mod inheritance;
+pub(super) mod inheritance;
 pub(crate) mod listener;
 mod metadata;
-pub(super) mod openapi;
-mod promotion;
-mod proposals;
+pub(super) mod promotion;
+pub(super) mod proposals;
 mod publishing;
-mod pushes;
+pub(super) mod pushes;
 mod reading;
-mod releases;
+pub(super) mod releases;
 mod removal;
-mod secrets;
+pub(super) mod secrets;
 mod selection;
-mod syntax;
+pub(super) mod syntax;
 mod v1;
 mod v2;
 mod v3;
@@ -40,18 +39,10 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     client_metrics::ROUTE_TABLE,
     gray::ROUTE_TABLE,
     history::ROUTE_TABLE,
-    history_trim::ROUTE_TABLE,
     history_v3::ROUTE_TABLE,
-    inheritance::ROUTE_TABLE,
     listener::ROUTE_TABLE,
     metadata::ROUTE_TABLE,
-    promotion::ROUTE_TABLE,
-    proposals::ROUTE_TABLE,
-    pushes::ROUTE_TABLE,
-    releases::ROUTE_TABLE,
     removal::ROUTE_TABLE,
-    secrets::ROUTE_TABLE,
-    syntax::ROUTE_TABLE,
     import_export::ROUTE_TABLE,
     v1::ROUTE_TABLE,
     v2::ROUTE_TABLE,

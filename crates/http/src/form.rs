@@ -85,8 +85,6 @@ pub(super) struct Params<'a> {
     /// The requested config or service, if the permission check has parsed its name.
     pub(super) checked_config: OnceLock<ConfigKey>,
     pub(super) checked_service: OnceLock<ServiceKey>,
-    /// Records the names that a handler reads, which a test compares with docs/openapi.json.
-    pub(super) recorder: super::param_recorder::ParameterRecorder,
 }
 
 impl<'a> Params<'a> {
@@ -154,7 +152,6 @@ impl<'a> Params<'a> {
 
     /// The first value of `name`, which may be empty.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.recorder.record(name);
         self.pairs
             .iter()
             .find(|(key, _)| key == name)
@@ -173,14 +170,12 @@ impl<'a> Params<'a> {
         name: &str,
         kind: &'static str,
     ) -> engine::error::Result<Option<Number>> {
-        let text = self.get(name).map(str::trim).filter(|text| !text.is_empty());
-        text.map(|text| parse_numeric_param(text, kind)).transpose()
+        parse_optional_number(self.get(name).unwrap_or_default(), kind)
     }
 
     /// Joins all values of the first of these parameters that is present: `ids=1,2&ids=3` yields `1,2,3`.
     pub(super) fn joined_values(&self, names: &[&str]) -> Option<Cow<'_, str>> {
         names.iter().find_map(|name| {
-            self.recorder.record(name);
             let mut values = self.pairs.iter().filter(|(key, _)| key == name);
             let mut list = Cow::Borrowed(&*values.next()?.1);
             for (_, value) in values {
@@ -288,7 +283,6 @@ impl<'a> Params<'a> {
 
     /// Removes and returns the first value of `name`. An already decoded value is moved, not copied.
     pub(super) fn take(&mut self, name: &str) -> Option<Cow<'a, str>> {
-        self.recorder.record(name);
         let (_, value) = self.pairs.iter_mut().find(|(key, _)| key == name)?;
         Some(std::mem::take(value))
     }
@@ -303,6 +297,26 @@ pub(super) fn parse_numeric_param<Number: FromStr>(
         kind,
         text: text.to_owned(),
     })
+}
+
+/// Like [`parse_numeric_param`]; `None` if the text is blank.
+pub(super) fn parse_optional_number<Number: FromStr>(
+    text: &str,
+    kind: &'static str,
+) -> engine::error::Result<Option<Number>> {
+    non_blank(text)
+        .map(|text| parse_numeric_param(text, kind))
+        .transpose()
+}
+
+/// Trims the value of a parameter; `None` if it is blank.
+pub(super) fn non_blank(text: &str) -> Option<&str> {
+    Some(text.trim()).filter(|text| !text.is_empty())
+}
+
+/// Trims the value of a parameter, and reports a blank one as missing.
+pub(super) fn required_text<'a>(name: &'static str, text: &'a str) -> engine::error::Result<&'a str> {
+    non_blank(text).ok_or(Error::missing_parameter(name))
 }
 
 fn split_pair(pair: &str) -> (Cow<'_, str>, Cow<'_, str>) {

@@ -1,7 +1,7 @@
 //! HTTP routes for managing namespaces.
 
-mod counts;
-mod links;
+pub(super) mod counts;
+pub(super) mod links;
 mod v1;
 mod v2;
 mod v3;
@@ -10,13 +10,7 @@ use super::openapi::NacosResponse;
 use super::routes::{Route, Verb};
 
 /// Routes of this module.
-pub(super) static ROUTE_TABLE: &[&[Route]] = &[
-    v1::ROUTE_TABLE,
-    v2::ROUTE_TABLE,
-    v3::ROUTE_TABLE,
-    counts::ROUTE_TABLE,
-    links::ROUTE_TABLE,
-];
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[v1::ROUTE_TABLE, v2::ROUTE_TABLE, v3::ROUTE_TABLE];
 
 /// Response types of the routes that Nacos also has.
 #[rustfmt::skip]

@@ -35,6 +35,13 @@ pub(super) fn raw_service_name<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
     }
 }
 
+/// Validates the namespace of a naming request.
+pub(super) fn parse_naming_namespace(text: &str) -> Result<NamespaceId> {
+    let text = text.trim();
+    let checked = validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()));
+    checked.map(|()| NamespaceId::new(text))
+}
+
 /// The archive format, if a GET `/v1/cs/configs` request is an export.
 pub(super) fn export_format(params: &Params<'_>) -> Option<ManifestFormat> {
     let markers = [("export", ManifestFormat::V1), ("exportV2", ManifestFormat::V2)];
@@ -102,9 +109,7 @@ impl Call<'_> {
 
     /// The namespace of a naming request.
     pub(super) fn naming_namespace(&self) -> Result<NamespaceId> {
-        let text = self.params.get("namespaceId").map(str::trim).unwrap_or_default();
-        let checked = validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()));
-        checked.map(|()| NamespaceId::new(text))
+        parse_naming_namespace(self.params.get("namespaceId").unwrap_or_default())
     }
 
     /// The service group of a naming request, or the default group.

@@ -2,8 +2,54 @@
 
 use std::sync::LazyLock;
 
+use super::openapi::Operation;
 use super::routes::Route;
 use super::{access, ai, cluster, config, console, namespace, naming};
+
+/// Collects the tables that `extension_routes!` has defined in these modules.
+macro_rules! extension_modules {
+    ($($($segment:ident)::+,)*) => {
+        static EXTENSION_ROUTES: &[&[Route]] = &[$($($segment)::+::EXTENSION_ROUTES,)*];
+        static OPERATIONS: &[&[Operation]] = &[$($($segment)::+::OPERATIONS,)*];
+    };
+}
+
+extension_modules! {
+    access,
+    access::audit,
+    access::extensions,
+    access::oidc,
+    access::users,
+    cluster::monitoring,
+    config::history_trim,
+    config::inheritance,
+    config::promotion,
+    config::proposals,
+    config::pushes,
+    config::releases,
+    config::secrets,
+    config::syntax,
+    console::backup,
+    console::cluster,
+    console::dependencies,
+    console::dns,
+    console::environments,
+    console::imports,
+    console::inherited_services,
+    console::limits,
+    console::namespaces,
+    console::offline_instances,
+    console::preview,
+    console::registry_sync,
+    console::search,
+    console::service_outages,
+    console::service_stats,
+    console::session,
+    console::static_files,
+    console::webhooks,
+    namespace::counts,
+    namespace::links,
+}
 
 /// All routes, sorted by path. They are defined next to their handlers.
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -17,19 +63,14 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         console::ROUTE_TABLE,
     ];
     let mut routes = topics.concat().concat();
+    routes.extend(EXTENSION_ROUTES.concat());
     routes.sort_by_key(|route| (route.path, route.method as usize));
     routes
 });
 
 /// The OpenAPI descriptions of the routes that Nacos does not have.
-pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> {
-    [
-        access::openapi::OPERATIONS,
-        config::openapi::OPERATIONS,
-        console::openapi::OPERATIONS,
-    ]
-    .into_iter()
-    .flatten()
+pub fn operations() -> impl Iterator<Item = &'static Operation> {
+    OPERATIONS.iter().copied().flatten()
 }
 
 /// The response types of routes that Nacos also has.

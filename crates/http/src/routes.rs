@@ -244,7 +244,8 @@ impl Call<'_> {
 /// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
-/// Defines routes, one per line: method, path, [`Api`], permission, [`RequiredData`], dialect, handler, and any [`Policy`].
+/// Defines routes that Nacos also has, one per line: method, path, [`Api`], permission, [`RequiredData`], dialect,
+/// handler, and any [`Policy`]. `extension_routes!` defines the others.
 macro_rules! route_table {
     ($($verb:ident $path:literal $api:ident $access:ident $needs:ident $dialect:ident $handler:path $([$($policy:ident),+])?;)*) => {
         &[$($crate::routes::Route {

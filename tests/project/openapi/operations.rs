@@ -1,6 +1,7 @@
 //! Renders the operations that `rnacos_http::openapi` describes.
 
-use rnacos_http::openapi::{Operation, Parameter, Presence, Response};
+use domain::api::parameters::{Parameter, Presence};
+use rnacos_http::openapi::{Operation, Response};
 use rnacos_http::routes::{Route, Verb};
 use serde_json::{Map, Value, json};
 
@@ -17,7 +18,9 @@ pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas
         "parameters": [],
         "responses": render_responses(own, schemas),
     });
-    let listed: Vec<_> = parameters(own)
+    let listed: Vec<_> = own
+        .parameters()
+        .into_iter()
         .filter(|it| it.presence != Presence::Hidden)
         .collect();
     // Use a form body, because parameters can contain passwords, which do not belong in a URL.
@@ -48,10 +51,6 @@ pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas
         operation["requestBody"] = json!({"required": true, "content": content});
     }
     operation
-}
-
-pub(super) fn parameters(own: &Operation) -> impl Iterator<Item = &'static Parameter> + use<> {
-    own.parameters.iter().copied().flatten()
 }
 
 /// Returns the OpenAPI tag of a path: the segment after `/v3/…/rnacos`, such as `proposals`.

@@ -17,8 +17,7 @@ use super::validating_client::ValidatingClient;
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const CONFIG_KEY_QUERY: &str = "groupName=g&dataId=a";
 
-/// This is a single test, because coverage of all operations and parameters can be checked only after every
-/// call.
+/// This is a single test, because coverage of all operations can be checked only after every call.
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_and_parameters_match_document() {
     let provider = MockOidcProvider::start().await;

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use rnacos_http::openapi::{self, Response, SchemaFn};
+use domain::api::parameters::SchemaFn;
+use rnacos_http::openapi::{self, Response};
 use rnacos_http::route_table;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-
-use super::operations::parameters;
 
 const SCHEMA_REF_PREFIX: &str = "#/components/schemas/";
 
@@ -37,7 +36,8 @@ impl Schemas {
         let responses = responses.chain(route_table::nacos_responses().map(|response| response.schema));
         let responses = SchemaSet::new(SchemaSettings::draft2020_12().for_serialize(), responses);
         let requests = route_table::operations().flat_map(|own| {
-            parameters(own)
+            own.parameters()
+                .into_iter()
                 .map(|it| it.schema)
                 .chain(own.body.iter().copied())
         });

@@ -4,19 +4,16 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use rnacos_http::openapi::{self, Operation, Presence, Response};
+use domain::api::parameters::Presence;
+use rnacos_http::openapi::{Operation, Response};
 use rnacos_http::route_table;
 use serde_json::{Value, json};
 use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, encode_form, encode_multipart, request};
 use support::wait::wait_until;
 
-use super::operations::{FORM_MEDIA_TYPE, MULTIPART_MEDIA_TYPE, parameters};
+use super::operations::{FORM_MEDIA_TYPE, MULTIPART_MEDIA_TYPE};
 use super::schemas::visit_schemas;
 use super::{DOCUMENT, path_template};
-
-/// Parameters that shared code reads for many operations, and that need no description: API v1 aliases, the
-/// namespace of a config import, and the change reason that any request may include.
-const UNDOCUMENTED_COMMON_PARAMS: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
 
 /// The operation whose response may be empty: it lists a service only 30 seconds after the service has lost its
 /// instances. `tests/suites/openapi` covers that case.
@@ -43,7 +40,6 @@ pub(super) struct ValidatingClient {
 
 impl ValidatingClient {
     pub(super) fn new(server: SocketAddr) -> ValidatingClient {
-        openapi::IS_RECORDING.store(true, std::sync::atomic::Ordering::Relaxed);
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         ValidatingClient {
             server,
@@ -127,7 +123,7 @@ impl ValidatingClient {
         self.check_response(find_operation(id), &response);
     }
 
-    /// Asserts that each operation has returned data, and that its handler reads exactly the described parameters.
+    /// Asserts that each operation has returned data.
     pub(super) fn assert_full_coverage(&self) {
         let mut wrong = Vec::new();
         for own in route_table::operations() {
@@ -138,17 +134,6 @@ impl ValidatingClient {
                 }
                 Some(_) => {}
             }
-            let mut read = openapi::recorded_parameter_names(own);
-            for it in parameters(own) {
-                if !read.remove(it.name) && matches!(it.presence, Presence::Required | Presence::Optional) {
-                    wrong.push(format!("{}: the handler did not read `{}`", own.id, it.name));
-                }
-            }
-            read.retain(|name| !UNDOCUMENTED_COMMON_PARAMS.contains(&name.as_str()));
-            wrong.extend(
-                read.iter()
-                    .map(|name| format!("{}: the parameter `{name}` is not described", own.id)),
-            );
         }
         for typed in route_table::nacos_responses().filter(|typed| typed.path != SETUP_ROUTE) {
             if !self
@@ -206,7 +191,7 @@ impl ValidatingClient {
         params: &[(&str, &str)],
         body: &Value,
     ) {
-        for it in parameters(own) {
+        for it in own.parameters() {
             let others: Vec<_> = params
                 .iter()
                 .copied()

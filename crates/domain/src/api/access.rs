@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::client_parameters;
+
 /// An API token as shown in lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -78,4 +80,22 @@ pub struct PermissionRule {
     pub resource: String,
     /// `r`, `w` or `rw`; an administrator's permission covers everything.
     pub action: String,
+}
+
+client_parameters! {
+    /// A new API token.
+    pub struct CreateTokenParams {
+        /// The name of the API token.
+        Required name "name": String,
+        /// The role whose permissions the API token has.
+        Required role "role": String,
+        /// Lifetime of the API token in days. The default is 90.
+        Optional days "days": Option<u32>,
+    }
+
+    /// Selects an API token.
+    pub struct TokenParams {
+        /// The name of the API token.
+        Required name "name": String,
+    }
 }

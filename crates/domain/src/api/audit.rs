@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::client_parameters;
 use crate::config::ApprovalView;
 use crate::kinds::AuditSubject;
 use crate::proposal::Rule;
@@ -69,4 +70,59 @@ pub struct ActivityPage<Entry> {
     pub items: Vec<Entry>,
     /// Cursor for the next page, which starts below this audit log row ID; `None` if there are no more rows.
     pub next: Option<u64>,
+}
+
+client_parameters! {
+    /// Selects entries of the audit log.
+    #[derive(Default)]
+    pub struct AuditFilterParams {
+        /// Filters audit log entries by user name.
+        Optional user "user": String,
+        /// Returns only audit log entries whose action contains this text.
+        Optional action "action": String,
+        /// Returns only audit log entries whose target contains this text.
+        Optional target "target": String,
+        /// Start of the time range, as Unix time in milliseconds.
+        Optional from_ms "fromMs": Option<i64>,
+        /// End of the time range, as Unix time in milliseconds.
+        Optional to_ms "toMs": Option<i64>,
+    }
+
+    /// Selects entries of the activity feed.
+    #[derive(Default)]
+    pub struct ActivityFilterParams {
+        ..audit: AuditFilterParams,
+        /// Returns only audit log entries that contain this text.
+        Optional part "part": String,
+        /// Returns only audit log entries in this namespace.
+        Optional namespace_id "namespaceId": String,
+        /// Comma-separated values of `StoredKind`.
+        Optional kind "kind": Vec<String>,
+        /// Returns only audit log entries about the resource with this name.
+        Optional name "name": String,
+        /// Filters audit log entries by release ID.
+        Optional release "release": Option<u64>,
+        /// Only emergency changes.
+        Optional emergency "emergency": bool,
+    }
+
+    /// Selects a page of entries.
+    pub struct CursorParams {
+        /// Pagination cursor: the value of `next` in the previous page.
+        Optional below "below": Option<u64>,
+        /// Number of entries per page. The default is 100, and the maximum is 1000.
+        Optional page_size "pageSize": Option<u64>,
+    }
+
+    /// A search in the audit log.
+    pub struct AuditSearchParams {
+        ..filter: AuditFilterParams,
+        ..cursor: CursorParams,
+    }
+
+    /// A search in the activity feed.
+    pub struct ActivitySearchParams {
+        ..filter: ActivityFilterParams,
+        ..cursor: CursorParams,
+    }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::{Text, client_parameters};
 use crate::overload::Limit;
 
 /// Requests of applications that were rejected, or would be if logins were required, as recorded on all nodes in the
@@ -103,4 +104,30 @@ pub struct NumberedLimit {
 pub struct CreatedLimitJson {
     /// ID of the limit.
     pub number: u32,
+}
+
+client_parameters! {
+    /// A new client limit.
+    pub struct CreateLimitParams {
+        /// The address or network to which the limit applies.
+        Optional address "address": String,
+        /// The user to whom the limit applies.
+        Optional user "user": String,
+        /// Maximum number of requests per second.
+        Optional requests "requests": Option<Text<u32>>,
+        /// Maximum number of writes per second.
+        Optional writes "writes": Option<Text<u32>>,
+        /// Maximum number of connections.
+        Optional connections "connections": Option<Text<u32>>,
+        /// Only counts violations, without enforcing the limit.
+        Optional observe "observe": bool,
+        /// Number of seconds until the client limit expires.
+        Optional seconds "seconds": Option<Text<u32>>,
+    }
+
+    /// Selects a client limit.
+    pub struct LimitParams {
+        /// The ID of the client limit.
+        Required number "number": u32,
+    }
 }

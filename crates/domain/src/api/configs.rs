@@ -1,11 +1,13 @@
 //! Config searches, comparisons and namespace settings.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::{JsonText, Text, client_parameters};
 use crate::config::HistorySize;
-use crate::model::ConfigKey;
+use crate::model::{ConfigKey, NamespaceId, PageRequest};
 use crate::namespace::Settings;
 use crate::proposal::Rule;
 use crate::syntax;
@@ -175,4 +177,66 @@ pub struct NamespaceSettingsView {
     /// Errors for stored namespace settings that cannot be parsed. The defaults are shown instead of those settings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
+}
+
+client_parameters! {
+    /// Whether a list omits the configs of the AI registry.
+    #[derive(Default)]
+    pub struct ExcludeAiParams {
+        /// Omits the configs that store MCP servers and agents.
+        Optional without_ai "withoutAi": bool,
+    }
+
+    /// A comparison of namespaces.
+    pub struct CompareParams {
+        ..ai: ExcludeAiParams,
+        ..page: PageRequest,
+        /// Comma-separated namespace IDs.
+        Required namespaces "namespaces": Vec<String>,
+        /// Returns only configs whose name contains this text.
+        Optional name "name": String,
+        /// Filters by comparison result: `same`, `differs`, `missing`, `inherited`, `unequal` or `unknown`.
+        Optional state "state": String,
+        /// Makes `state=differs` also match configs that are missing from some namespaces and differ among the others.
+        Optional overlapping "overlapping": bool,
+        /// Includes the contents of configs that differ between the namespaces.
+        Optional with_text "withText": bool,
+    }
+
+    /// A deletion of old history entries.
+    pub struct TrimHistoryParams {
+        /// Entries from before this Unix time in milliseconds are deleted.
+        Required before_ms "beforeMs": i64,
+        /// Only counts the entries.
+        Optional dry_run "dryRun": bool,
+    }
+
+    /// A change of the settings of a namespace.
+    pub struct NamespaceSettingsParams {
+        ..namespace: NamespaceId,
+        /// Colour of the namespace in the console (see `Colour`). An empty value removes it.
+        Optional colour "colour": Option<String>,
+        /// A JSON array of config keys to mark as environment-specific.
+        Optional allow "allow": Option<JsonText<BTreeSet<String>>>,
+        /// A JSON array of config keys that are no longer environment-specific.
+        Optional forbid "forbid": Option<JsonText<BTreeSet<String>>>,
+    }
+
+    /// New syntax check rules of a namespace.
+    pub struct SyntaxRulesParams {
+        ..namespace: NamespaceId,
+        /// What to do when a config with a syntax error is published.
+        Required mode "mode": Text<syntax::Mode>,
+        /// A JSON array of Data ID patterns that override the syntax check mode. If omitted, the stored ones are kept.
+        Optional patterns "patterns": JsonText<Vec<syntax::Rule>>,
+    }
+
+    /// Selects the namespace whose config revisions are listed.
+    #[derive(Default)]
+    pub struct RevisionListParams {
+        /// The namespace. The default is `public`.
+        Optional namespace_id "namespaceId": Option<String>,
+        /// An alias of `namespaceId`.
+        Hidden tenant "tenant": Option<String>,
+    }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::client_parameters;
 use crate::model::NamespaceId;
 use crate::namespace::Link;
 
@@ -163,4 +164,62 @@ pub struct ConfigInheritance {
     pub receivers: Vec<String>,
     /// The descendants that do not receive it, because they or a namespace in between override it.
     pub overridden_in: Vec<String>,
+}
+
+client_parameters! {
+    /// The link of a namespace to its parent.
+    pub struct LinkParams {
+        /// The child.
+        Required namespace_id "namespaceId": String,
+        /// The parent, which may be `public`.
+        Required parent "parent": String,
+        /// Whether services are inherited too. The default is `false`.
+        Optional services "services": bool,
+    }
+
+    /// The release options of a change to a link.
+    #[derive(Default)]
+    pub struct LinkOptions {
+        /// Only checks and describes the change.
+        Optional dry_run "dryRun": bool,
+        /// Required if the child or one of its descendants has approval rules.
+        Optional emergency_reason "emergencyReason": String,
+        /// Rejected.
+        Hidden propose "propose": bool,
+        /// Rejected.
+        Hidden at_ms "atMs": Option<i64>,
+        /// The message in the history of copied configs.
+        Hidden reason "reason": String,
+        /// The release to which copied configs belong.
+        Hidden part_of "partOf": Option<u64>,
+        /// Copies configs even if their listeners may not read the secrets.
+        Hidden force "force": bool,
+    }
+
+    /// A new or changed link.
+    pub struct SetParentParams {
+        ..link: LinkParams,
+        ..options: LinkOptions,
+    }
+
+    /// The end of a link.
+    pub struct RemoveParentParams {
+        ..options: LinkOptions,
+        /// The child.
+        Required namespace_id "namespaceId": String,
+        /// Copies the inherited configs into the child first.
+        Optional copy "copy": bool,
+    }
+
+    /// A new namespace with a parent.
+    pub struct CreateChildParams {
+        ..link: LinkParams,
+        ..options: LinkOptions,
+        /// The display name. The default is the ID.
+        Optional namespace_name "namespaceName": String,
+        /// The description.
+        Optional namespace_desc "namespaceDesc": String,
+        /// A user who may read the parent, and gets read and write permission in the child.
+        Optional username "username": String,
+    }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::{JsonText, Text, client_parameters};
+use crate::model::NamespaceId;
 use crate::proposal::exemptions::Exemption;
 use crate::proposal::review::ProposalView;
 use crate::proposal::{Rule, RulesPreview};
@@ -63,4 +65,51 @@ pub struct SavedProposalJson {
     pub is_existing: bool,
     /// Problems that would block publishing.
     pub warnings: Vec<String>,
+}
+
+client_parameters! {
+    /// Selects all proposals, or one.
+    pub struct ProposalListParams {
+        /// Returns only the change proposal with this ID.
+        Optional id "id": Text<u64>,
+    }
+
+    /// Selects a proposal.
+    pub struct ProposalParams {
+        /// The ID of the change proposal.
+        Required id "id": u64,
+    }
+
+    /// An action on a proposal.
+    #[derive(Default)]
+    pub struct ProposalActionParams {
+        /// The ID of the change proposal.
+        Required id "id": u64,
+        /// `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`.
+        Required action "action": String,
+        /// The proposal revision that was reviewed. Required for `approve`, `schedule` and `publish`.
+        Optional revision "revision": Option<Text<u64>>,
+        /// The comment text for the actions `reject` and `comment`.
+        Optional text "text": String,
+        /// Publish time for `schedule`, as Unix time in milliseconds. Omit it to cancel the schedule.
+        Optional at_ms "atMs": Text<i64>,
+        /// For `publish`: the reason for bypassing the missing approvals.
+        Optional emergency_reason "emergencyReason": String,
+    }
+
+    /// Selects the approval rules of a namespace, or rules to preview.
+    pub struct ApprovalRulesParams {
+        ..namespace: NamespaceId,
+        /// Approval rules to preview instead of the current ones.
+        Optional rules "rules": Option<JsonText<Vec<Rule>>>,
+    }
+
+    /// New approval rules of a namespace.
+    pub struct SetApprovalRulesParams {
+        ..namespace: NamespaceId,
+        /// A JSON array of approval rules.
+        Required rules "rules": JsonText<Vec<Rule>>,
+        /// The reason for relaxing the rules without a proposal.
+        Hidden emergency_reason "emergencyReason": String,
+    }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::{Text, client_parameters};
+use crate::model::ConfigKey;
 use crate::model::gray_step::GrayStepPlan;
 
 /// The result of a release.
@@ -152,4 +154,21 @@ pub struct GrayBase {
     pub is_current: bool,
     /// The content of the base, if the stable version has changed since and the history still contains it.
     pub content: Option<String>,
+}
+
+client_parameters! {
+    /// Selects the change of a config that a rollback reverts.
+    pub struct RollbackParams {
+        ..key: ConfigKey,
+        /// Selects the change with this time in the audit log or the history. The default is the latest change.
+        Optional changed_at_ms "changedAtMs": Text<i64>,
+    }
+
+    /// Selects running gray releases.
+    pub struct GrayReleaseListParams {
+        /// Whether to count the present listeners of each release.
+        Optional with_listeners "withListeners": bool,
+        /// The namespace. The default is all.
+        Optional namespace_id "namespaceId": String,
+    }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::configs::ConfigKeyJson;
+use super::parameters::{JsonText, Text, client_parameters};
 use crate::model::ServiceKey;
 
 /// The name of a service.
@@ -191,4 +192,29 @@ pub struct OpenEndedInstanceJson {
     pub service: ServiceKeyJson,
     /// Host and port.
     pub address: String,
+}
+
+client_parameters! {
+    /// A search for instances by address.
+    #[derive(Default)]
+    pub struct InstanceSearchParams {
+        /// A full or partial instance address. Required unless `out` is true.
+        Optional address "address": String,
+        /// Whether the address must match exactly.
+        Optional exact "exact": bool,
+        /// Returns only instances that were taken offline.
+        Optional out "out": bool,
+        /// Adds the header `x-rnacos-warning` if the user may not read all services.
+        Optional warn "warn": bool,
+    }
+
+    /// Instances that are taken offline or brought online. `Instance` is the type with which the server parses one.
+    pub struct EnableInstancesParams<Instance> {
+        /// Set to `false` to take the instances offline.
+        Required enabled "enabled": bool,
+        /// A JSON array of the instances to update.
+        Required instances "instances": JsonText<Vec<Instance>>,
+        /// Brings the instances online again after this many seconds.
+        Optional seconds "seconds": Text<u32>,
+    }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::client_parameters;
 use crate::follow::report::SyncReport;
 use crate::follow::{Sides, SyncSide};
 
@@ -190,4 +191,118 @@ pub struct UndecidedVersions {
     pub ours: Option<String>,
     /// The version in the remote registry.
     pub theirs: Option<String>,
+}
+
+client_parameters! {
+    /// A new sync with a remote registry.
+    #[derive(Default)]
+    pub struct SyncParams {
+        /// Address of the remote registry.
+        Required url "url": String,
+        /// User name for the remote registry.
+        Optional remote_user "remoteUser": String,
+        /// Password for the remote registry.
+        Optional remote_password "remotePassword": String,
+        /// Which registry wins a config conflict: `theirs` (the remote one) or `ours`. The default is that of the
+        /// running migration, or else `theirs`.
+        Optional configs "configs": String,
+        /// Comma-separated namespace IDs; empty for all. The default is those of the running migration, or else all.
+        Optional namespaces "namespaces": Option<String>,
+        /// Accepts the writes that the plan marks with `needsConfirmation`.
+        Optional confirmed "confirmed": bool,
+        /// Decrypts encrypted configs.
+        Optional decrypt "decrypt": bool,
+        /// Replicates the namespaces of another rnacos cluster as read-only.
+        Optional read_only "readOnly": bool,
+        /// Starts the sync even if another cluster already syncs with the remote registry.
+        Optional take_over "takeOver": bool,
+        /// Ignores the last-synced state, which is used to detect which registry changed an item.
+        Optional ignore_base "ignoreBase": bool,
+        /// Another address of the same registry, whose sync base is used.
+        Optional same_as "sameAs": String,
+    }
+
+    /// An action on the running sync.
+    pub struct SyncActionParams {
+        /// `pause`, `resume`, `confirm` or `dismiss`.
+        Required action "action": String,
+    }
+
+    /// The end of the running sync.
+    pub struct FinishSyncParams {
+        /// Ends the sync even if the remote registry still has clients, has different data or is unreachable.
+        Optional force "force": bool,
+    }
+
+    /// Selects the sync base of a remote registry.
+    pub struct SyncBaseParams {
+        /// Address of the remote registry.
+        Required source "source": String,
+        /// Another address of the same registry, whose sync base is used.
+        Optional same_as "sameAs": String,
+        /// Comma-separated IDs of the sync bases that the registry resembles, the closest first.
+        Optional resembles "resembles": Option<String>,
+        /// Includes the bases of all items.
+        Optional items "items": bool,
+    }
+
+    /// Names the registry with which the items of this cluster are compared.
+    pub struct InventoryParams {
+        /// Address of the other registry.
+        Required source "source": String,
+        /// Another address of the same registry.
+        Optional same_as "sameAs": String,
+        /// Comma-separated IDs of the registries that have mostly the same configs.
+        Optional resembles "resembles": Option<String>,
+    }
+
+    /// Selects the undecided items of one registry, or of all.
+    pub struct UndecidedListParams {
+        /// Address of the remote registry. The default is all registries.
+        Optional registry "registry": String,
+    }
+
+    /// Selects an undecided item.
+    pub struct UndecidedItemParams {
+        /// The item, as listed.
+        Required item "item": String,
+    }
+
+    /// The choice of a side for undecided items.
+    pub struct ResolveParams {
+        /// `ours` or `theirs`.
+        Required keep "keep": Option<String>,
+        /// The item, as listed. Required without `all`.
+        Optional item "item": Option<String>,
+        /// Resolves all undecided items.
+        Optional all "all": bool,
+        /// Address of the remote registry. The default is all registries.
+        Optional registry "registry": String,
+    }
+
+    /// The options that all imports have.
+    pub struct ImportOptionParams {
+        /// How to import items that already exist: `SKIP` (the default) or `OVERWRITE`.
+        Optional policy "policy": String,
+        /// Another address of the same registry, whose sync base is used.
+        Optional same_as "sameAs": String,
+        /// Comma-separated IDs of the sync bases that the registry resembles, the closest first.
+        Optional resembles "resembles": Option<String>,
+        /// Reports what would be imported without writing anything.
+        Optional dry_run "dryRun": bool,
+        /// Ignores the last-synced state, which is used to detect which registry changed an item.
+        Optional ignore_base "ignoreBase": bool,
+        /// The reason for the release.
+        Optional reason "reason": String,
+        /// The reason for writing without the required approvals.
+        Optional emergency_reason "emergencyReason": String,
+        /// ID of an earlier release to which these changes are added.
+        Optional part_of "partOf": Option<u64>,
+        /// Adds references to secrets even if current listeners may not read them.
+        Optional force "force": bool,
+        /// Rejected.
+        Hidden propose "propose": bool,
+        /// Rejected.
+        Hidden at_ms "atMs": Option<i64>,
+    }
 }

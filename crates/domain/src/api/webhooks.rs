@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::parameters::{JsonText, Text, client_parameters};
+
 /// A webhook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -60,4 +62,52 @@ pub struct CreatedWebhookJson {
     pub number: u32,
     /// The signing secret, which cannot be retrieved later.
     pub secret: String,
+}
+
+client_parameters! {
+    /// Selects a webhook.
+    pub struct WebhookParams {
+        /// The ID of the webhook.
+        Required number "number": u32,
+    }
+
+    /// Settings of a webhook. The type parameters are those of [`HookStatus`].
+    pub struct WebhookSettingParams<Form, Language, Filter> {
+        /// The secret used to sign webhook requests.
+        Optional secret "secret": Option<String>,
+        /// The payload format of the webhook.
+        Optional form "form": Option<Text<Form>>,
+        /// The language of the chat messages that the webhook sends.
+        Optional language "language": Option<Text<Language>>,
+        /// A JSON object that selects the events that trigger the webhook.
+        Optional filter "filter": Option<JsonText<Filter>>,
+        /// Whether the webhook is enabled.
+        Optional on "on": Option<bool>,
+    }
+
+    /// A new webhook.
+    pub struct CreateWebhookParams<Form, Language, Filter> {
+        ..settings: WebhookSettingParams<Form, Language, Filter>,
+        /// The URL that receives the webhook requests.
+        Required url "url": Option<String>,
+        /// The name of the webhook.
+        Optional name "name": Option<String>,
+    }
+
+    /// A change of a webhook.
+    pub struct UpdateWebhookParams<Form, Language, Filter> {
+        ..webhook: WebhookParams,
+        ..settings: WebhookSettingParams<Form, Language, Filter>,
+        /// The URL that receives the webhook requests.
+        Optional url "url": Option<String>,
+        /// The name of the webhook.
+        Optional name "name": Option<String>,
+    }
+
+    /// The retry of a webhook.
+    pub struct ResumeWebhookParams {
+        ..webhook: WebhookParams,
+        /// Skips the webhook events that have not been delivered yet.
+        Optional skip "skip": bool,
+    }
 }

@@ -5,60 +5,105 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use crate::extension_routes::{Context, extension_routes, parameters};
+use crate::form::non_blank;
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use crate::{guard, reply};
 use domain::access::{Kind, Resource};
-use domain::api::access::CreatedApiTokenJson;
+use domain::api::access::{CallerJson, CreateTokenParams, CreatedApiTokenJson, TokenParams};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::access::effective_permissions::describe_identity;
+use rnacos_service::access::api_tokens::ListedApiToken;
+use rnacos_service::access::cluster_wide::{ClusterLogins, ClusterUnauthorizedRequests};
+use rnacos_service::access::effective_permissions::{EffectivePermissions, describe_identity};
 use rnacos_service::access::{ApiArea, Identity};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/access/observed"  Console Users Nothing V3 list_unauthorized_requests;
-    Get    "/v3/console/rnacos/access/logins"    Console Users Nothing V3 list_logins;
-    Get    "/v3/console/rnacos/access/required"  Console Users Nothing V3 get_auth_required;
-    Put    "/v3/console/rnacos/access/required"  Console Users Leader  V3 set_auth_required;
-    Get    "/v3/console/rnacos/access/tokens"    Console Users Nothing V3 list_tokens;
-    Post   "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 create_token;
-    Delete "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 revoke_token;
-    Get    "/v3/console/rnacos/access/effective" Console Users Nothing V3 effective_permissions;
-    Get    "/v3/console/rnacos/access/whoami"    Console Checked Log   V3 describe_caller;
-};
+extension_routes! {
+    /// Lists the requests that would be rejected if authentication were required.
+    Get "/v3/console/rnacos/access/observed" Console Users Nothing V3
+        listObservedRequests: async list_unauthorized_requests() -> ClusterUnauthorizedRequests;
+
+    /// Lists recent successful and failed logins.
+    Get "/v3/console/rnacos/access/logins" Console Users Nothing V3
+        listLogins: async list_logins() -> ClusterLogins;
+
+    /// Returns whether applications must authenticate.
+    Get "/v3/console/rnacos/access/required" Console Users Nothing V3
+        getAuthRequirement: get_auth_required() -> AuthRequirementJson;
+
+    /// Sets whether applications must authenticate.
+    Put "/v3/console/rnacos/access/required" Console Users Leader V3
+        setAuthRequirement: set_auth_required(SetAuthParams) -> AuthSwitchJson;
+
+    /// Lists API tokens.
+    Get "/v3/console/rnacos/access/tokens" Console Users Nothing V3
+        listApiTokens: list_tokens() -> Vec<ListedApiToken>;
+
+    /// Creates an API token.
+    Post "/v3/console/rnacos/access/tokens" Console Users Leader V3
+        createApiToken: create_token(CreateTokenParams) -> CreatedApiTokenJson;
+
+    /// Revokes an API token.
+    Delete "/v3/console/rnacos/access/tokens" Console Users Leader V3
+        revokeApiToken: revoke_token(TokenParams) -> String;
+
+    /// Returns the permissions of a user. With `type`, also whether the user may read and write a resource.
+    Get "/v3/console/rnacos/access/effective" Console Users Nothing V3
+        getEffectivePermissions: effective_permissions(EffectivePermissionParams) -> EffectivePermissions;
+
+    /// Returns the name, roles and permissions of the caller.
+    Get "/v3/console/rnacos/access/whoami" Console Checked Log V3
+        getCaller: describe_caller(CallerParams) -> CallerJson;
+}
+
+parameters! {
+    struct SetAuthParams {
+        /// Whether applications must authenticate.
+        Required required "required": bool,
+        /// Enables client authentication even if it would have rejected recent client requests.
+        Optional force "force": bool,
+    }
+
+    struct EffectivePermissionParams {
+        /// The user.
+        Required username "username": String,
+        /// Type of the resource: `config`, `naming`, `ai` or `lock`.
+        Optional kind "type": String,
+        /// Namespace of the resource whose permissions are checked.
+        Optional namespace_id "namespaceId": String,
+        /// Group of the resource whose permissions are checked.
+        Optional group_name "groupName": String,
+        /// Name of the resource whose permissions are checked.
+        Optional name "name": String,
+    }
+
+    #[expect(dead_code, reason = "`guard` finds the token, which may also be in a header")]
+    struct CallerParams {
+        /// The token of the caller, unless it is sent in a header.
+        Optional access_token "accessToken": String,
+    }
+}
 
 /// Default validity of an API token, in days.
 const DEFAULT_TOKEN_VALIDITY_DAYS: u32 = 90;
 
-/// Requests on all nodes that would be rejected if authentication were required.
-fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        Ok(services
-            .access
-            .cluster_wide(&services.cluster.peers)
-            .cluster_rejected_requests()
-            .await)
-    })
+async fn list_unauthorized_requests(
+    Context { services, .. }: Context,
+) -> Result<ClusterUnauthorizedRequests> {
+    let cluster = services.access.cluster_wide(&services.cluster.peers);
+    Ok(cluster.cluster_rejected_requests().await)
 }
 
-/// Successful and failed logins on all nodes.
-fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        Ok(services
-            .access
-            .cluster_wide(&services.cluster.peers)
-            .cluster_logins()
-            .await)
-    })
+async fn list_logins(Context { services, .. }: Context) -> Result<ClusterLogins> {
+    let cluster = services.access.cluster_wide(&services.cluster.peers);
+    Ok(cluster.cluster_logins().await)
 }
 
 /// Whether applications must authenticate.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct AuthRequirementJson {
+struct AuthRequirementJson {
     required: bool,
     /// Whether this node's settings require logins, whatever the cluster-wide switch says.
     set_by_environment: bool,
@@ -66,7 +111,7 @@ pub(super) struct AuthRequirementJson {
 
 /// The new value of the cluster-wide switch that makes authentication mandatory.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct AuthSwitchJson {
+struct AuthSwitchJson {
     required: bool,
 }
 
@@ -78,20 +123,17 @@ fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
-/// that would be rejected, or their list is incomplete.
-fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
-    let wanted = call
-        .params
-        .flag("required")?
-        .ok_or(Error::missing_parameter("required"))?;
-    let force = call.params.flag("force")?.unwrap_or(false);
+/// Without `force`, this fails while there are requests that would be rejected, or their list is incomplete.
+fn set_auth_required(call: Call<'_>, params: SetAuthParams) -> Result<HandlerOutput> {
+    let SetAuthParams { required, force } = params;
     let cluster = Arc::clone(&call.services.cluster);
     let caller = call.caller();
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
-        let warnings = cluster.set_client_authentication(wanted, force, &caller).await?;
-        let reply = dialect.reply(AuthSwitchJson { required: wanted });
+        let warnings = cluster
+            .set_client_authentication(required, force, &caller)
+            .await?;
+        let reply = dialect.reply(AuthSwitchJson { required });
         Ok(reply::with_warnings(reply, &warnings))
     }))
 }
@@ -100,14 +142,10 @@ fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.access.accounts.api_tokens())
 }
 
-/// Creates a token. Its value is returned only in this response and cannot be retrieved later.
-fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = call.params.required("name")?.to_owned();
-    let role = call.params.required("role")?.to_owned();
-    let days = call
-        .params
-        .number("days", "int")?
-        .unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
+/// The value of the token is returned only in this response and cannot be retrieved later.
+fn create_token(call: Call<'_>, params: CreateTokenParams) -> Result<HandlerOutput> {
+    let CreateTokenParams { name, role, days } = params;
+    let days = days.unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
     let services = Arc::clone(call.services);
     let caller = call.caller();
     let dialect = call.route.dialect;
@@ -120,42 +158,39 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = call.params.required("name")?.to_owned();
+fn revoke_token(call: Call<'_>, params: TokenParams) -> Result<HandlerOutput> {
     super::await_change_and_reply(call, "delete token ok!", move |services, caller| async move {
-        services.access.accounts.revoke_api_token(&name, &caller).await
+        services
+            .access
+            .accounts
+            .revoke_api_token(&params.name, &caller)
+            .await
     })
 }
 
-/// Permissions of a user. With `type`, `namespaceId`, `groupName` and `name`, also whether the user may read and write
-/// this resource.
-fn effective_permissions(call: Call<'_>) -> Result<HandlerOutput> {
-    let params = &call.params;
-    let user = params.required("username")?;
-    let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
-    let kind = given("type").map(|text| {
+fn effective_permissions(call: Call<'_>, params: EffectivePermissionParams) -> Result<HandlerOutput> {
+    let kind = non_blank(&params.kind).map(|text| {
         Kind::parse(text).ok_or_else(|| {
             Error::Invalid(format!(
                 "invalid type '{text}': expected config, naming, ai or lock"
             ))
         })
     });
-    let namespace = NamespaceId::from(params.get("namespaceId"));
+    let namespace = NamespaceId::new(&params.namespace_id);
     let resource = kind.transpose()?.map(|kind| Resource {
         namespace: namespace.as_str(),
-        group: given("groupName"),
+        group: non_blank(&params.group_name),
         kind,
-        name: given("name"),
+        name: non_blank(&params.name),
     });
     call.reply(
         call.services
             .access
-            .effective_permissions(user, resource.as_ref()),
+            .effective_permissions(&params.username, resource.as_ref()),
     )
 }
 
-/// The client's own identity and permissions, which every client may see.
-fn describe_caller(call: Call<'_>) -> Result<HandlerOutput> {
+fn describe_caller(call: Call<'_>, _params: CallerParams) -> Result<HandlerOutput> {
     let identity = call.identity.clone();
     let token = guard::request_token(&call).map(str::to_owned);
     let from = guard::trusted_client_ip(call.request);

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderValue, LOCATION, REFERRER_POLICY};
 
+use crate::extension_routes::{extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
+use crate::openapi::Response;
 use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
 use crate::{cookie, guard};
@@ -18,10 +20,28 @@ use rnacos_service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/auth/oidc/login"    Auth    Open Nothing V3 oidc_login [BeforeLogin];
-    Get "/v3/auth/oidc/callback" Auth    Open Nothing V3 oidc_callback [BeforeLogin];
+    Get "/v3/auth/oidc/callback" Auth    Open Nothing V3 oidc_callback_v3 [BeforeLogin];
     Get "/v3/auth/oidc/logout"   Auth    Open Nothing V3 oidc_logout;
-    Get "/rnacos/p/login"        Classic Open Nothing Plain oidc_callback [BeforeLogin, ConsolePort];
 };
+
+extension_routes! {
+    /// Completes an SSO login. Identity providers that were configured for r-nacos redirect the browser here.
+    Get "/rnacos/p/login" Classic Open Nothing Plain [BeforeLogin, ConsolePort]
+        completeSsoLogin: oidc_callback(SsoCallbackParams) => Response::Redirect;
+}
+
+parameters! {
+    struct SsoCallbackParams {
+        /// The OIDC `state` value from the authorization request.
+        Optional state "state": Option<String>,
+        /// The authorization code.
+        Optional code "code": Option<String>,
+        /// The error code returned by the identity provider.
+        Optional error "error": Option<String>,
+        /// The issuer.
+        Optional iss "iss": Option<String>,
+    }
+}
 
 /// Relative path from these routes to the console, which may be served under any prefix.
 const CONSOLE_RELATIVE_PATH: &str = "../../../";
@@ -62,8 +82,13 @@ fn oidc_login(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
+fn oidc_callback_v3(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = call.parse()?;
+    oidc_callback(call, params)
+}
+
 /// Handles the callback from the provider.
-fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
+fn oidc_callback(call: Call<'_>, params: SsoCallbackParams) -> Result<HandlerOutput> {
     let is_secure = callback_url(&call)?.starts_with("https");
     let console = if call.route.path == CALLBACK_PATHS[1] {
         "../"
@@ -71,17 +96,15 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
         CONSOLE_RELATIVE_PATH
     };
     let cookie = cookie::sso_state(call.services, call.request).map(str::to_owned);
-    let given = |name: &str| call.params.get(name).map(str::to_owned);
-    let [state, code, error, issuer] = ["state", "code", "error", "iss"].map(given);
     let services = Arc::clone(call.services);
     let from = guard::trusted_client_ip(call.request);
     Ok(HandlerOutput::deferred(async move {
         let back = CallbackParams {
             cookie: cookie.as_deref(),
-            state: state.as_deref(),
-            code: code.as_deref(),
-            error: error.as_deref(),
-            issuer: issuer.as_deref(),
+            state: params.state.as_deref(),
+            code: params.code.as_deref(),
+            error: params.error.as_deref(),
+            issuer: params.iss.as_deref(),
         };
         let mut reply = match services.access.finish_sso_login(&back, from).await {
             Ok((welcome, page)) => {

@@ -2,30 +2,80 @@
 
 use std::sync::Arc;
 
+use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page};
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::Account;
-use engine::error::{Error, Result};
+use domain::api::parameters::Text;
+use engine::error::Result;
 use rnacos_service::access::accounts::AccessFilter;
+use rnacos_service::access::external_accounts::UnlinkedAccount;
+use rnacos_service::access::user_list::ListedUser;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/access/users"           Console Users Nothing V3 list_users;
-    Post   "/v3/console/rnacos/access/administrators"  Console Users Leader  V3 grant_admin_role;
-    Put    "/v3/console/rnacos/access/users/lock"      Console Users Leader  V3 set_user_locked;
-    Get    "/v3/console/rnacos/access/users/strangers" Console Users Nothing V3 conflicting_accounts;
-    Put    "/v3/console/rnacos/access/users/link"      Console Users Leader  V3 link_external_account;
-};
+extension_routes! {
+    /// Lists users with their login source, roles and last login.
+    Get "/v3/console/rnacos/access/users" Console Users Nothing V3
+        listUsers: list_users(UserListParams) -> PageJson<Vec<ListedUser>>;
 
-/// A page of users, each with login source, roles and last login. `username` filters by substring.
-fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
+    /// Assigns the role `ROLE_ADMIN` to a user.
+    Post "/v3/console/rnacos/access/administrators" Console Users Leader V3
+        addAdministrator: async grant_admin_role(UserParams) -> bool;
+
+    /// Locks or unlocks a user.
+    Put "/v3/console/rnacos/access/users/lock" Console Users Leader V3
+        lockUser: set_user_locked(LockUserParams) -> String;
+
+    /// Lists external accounts that cannot log in because another user has the same name.
+    Get "/v3/console/rnacos/access/users/strangers" Console Users Nothing V3
+        listUnlinkedAccounts: async conflicting_accounts() -> Vec<UnlinkedAccount>;
+
+    /// Links a user to an external account, which replaces the password.
+    Put "/v3/console/rnacos/access/users/link" Console Users Leader V3
+        linkUser: link_external_account(LinkUserParams) -> String;
+}
+
+parameters! {
+    #[expect(dead_code, reason = "`parse_page` reads the page, with the error messages of Nacos")]
+    struct UserListParams {
+        /// Page number, starting at 1.
+        Required page_no "pageNo": Option<Text<u32>>,
+        /// Number of users per page.
+        Required page_size "pageSize": Option<Text<u32>>,
+        /// Returns only users whose name contains this text.
+        Optional username "username": String,
+    }
+
+    struct UserParams {
+        /// The user.
+        Required username "username": String,
+    }
+
+    struct LockUserParams {
+        /// The user.
+        Required username "username": String,
+        /// Set to `false` to unlock the user.
+        Required locked "locked": bool,
+    }
+
+    struct LinkUserParams {
+        /// The user.
+        Required username "username": String,
+        /// The LDAP server or identity provider of the account, as returned by `listUnlinkedAccounts`.
+        Required source "source": String,
+        /// The ID of the account at the identity provider.
+        Required id "id": String,
+        /// The name of the account at the identity provider.
+        Optional name "name": String,
+    }
+}
+
+fn list_users(call: Call<'_>, params: UserListParams) -> Result<HandlerOutput> {
     let page = parse_page(&call.params, None)?;
-    let user = call.params.get("username").unwrap_or_default().to_owned();
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let wanted = AccessFilter {
-            user: &user,
+            user: &params.username,
             is_substring: true,
             ignores_case: true,
             ..AccessFilter::default()
@@ -40,24 +90,17 @@ fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Assigns the role `ROLE_ADMIN` to the user `username`.
-fn grant_admin_role(call: Call<'_>) -> Result<HandlerOutput> {
-    let user = call.params.required("username")?.to_owned();
-    let services = Arc::clone(call.services);
-    let caller = call.caller();
-    call.await_and_reply_success(
-        async move { services.access.accounts.grant_administrator(&user, &caller).await },
-        true,
-    )
+async fn grant_admin_role(Context { services, caller }: Context, params: UserParams) -> Result<bool> {
+    services
+        .access
+        .accounts
+        .grant_administrator(&params.username, &caller)
+        .await?;
+    Ok(true)
 }
 
-/// Locks (`locked=true`) or unlocks a user.
-fn set_user_locked(call: Call<'_>) -> Result<HandlerOutput> {
-    let user = call.params.required("username")?.to_owned();
-    let locked = call
-        .params
-        .flag("locked")?
-        .ok_or(Error::missing_parameter("locked"))?;
+fn set_user_locked(call: Call<'_>, params: LockUserParams) -> Result<HandlerOutput> {
+    let LockUserParams { username, locked } = params;
     let done = if locked {
         "lock user ok!"
     } else {
@@ -67,35 +110,26 @@ fn set_user_locked(call: Call<'_>) -> Result<HandlerOutput> {
         services
             .access
             .accounts
-            .set_user_locked(&user, locked, &caller)
+            .set_user_locked(&username, locked, &caller)
             .await
     })
 }
 
-/// External accounts that cannot log in because another user has the same name.
-fn conflicting_accounts(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        Ok(services
-            .access
-            .cluster_wide(&services.cluster.peers)
-            .cluster_unlinked_accounts()
-            .await)
-    })
+async fn conflicting_accounts(Context { services, .. }: Context) -> Result<Vec<UnlinkedAccount>> {
+    let cluster = services.access.cluster_wide(&services.cluster.peers);
+    Ok(cluster.cluster_unlinked_accounts().await)
 }
 
-/// Links a user to the external account given by `source` and `id`, which replaces the password.
-fn link_external_account(call: Call<'_>) -> Result<HandlerOutput> {
-    let user = call.params.required("username")?.to_owned();
+fn link_external_account(call: Call<'_>, params: LinkUserParams) -> Result<HandlerOutput> {
     let account = Account {
-        source: call.params.required("source")?.into(),
-        id: call.params.required("id")?.into(),
-        name: call.params.get("name").unwrap_or_default().into(),
+        source: params.source.into(),
+        id: params.id.into(),
+        name: params.name.into(),
     };
     super::await_change_and_reply(call, "link user ok!", move |services, caller| async move {
         services
             .access
-            .link_external_account(&user, account, &caller)
+            .link_external_account(&params.username, account, &caller)
             .await
     })
 }

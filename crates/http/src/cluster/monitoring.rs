@@ -12,6 +12,8 @@ use engine::error::{Error, Result};
 use rnacos_service::api_code::truncate_input;
 
 use super::health::check_readiness;
+use crate::extension_routes::extension_routes;
+use crate::openapi::Response;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -31,9 +33,17 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/actuator/prometheus"            Classic Open     Nothing Plain    metrics [Unthrottled];
     Get "/health"                         Classic Open     Nothing Plain    health [Health];
     Get "/metrics"                        Classic Open     Nothing Plain    metrics [Unthrottled];
-    Get "/rnacos/health"                  Classic Open     Nothing Plain    health [Health, ConsolePort];
-    Get "/rnacos/metrics"                 Classic Open     Nothing Plain    metrics [Unthrottled, ConsolePort];
 };
+
+extension_routes! {
+    /// Returns `success`, or status 503 with the reason, as r-nacos does.
+    Get "/rnacos/health" Classic Open Nothing Plain [Health, ConsolePort]
+        checkHealth: health() => Response::Media("text/plain");
+
+    /// Returns the metrics in the Prometheus text format, at the r-nacos-compatible path.
+    Get "/rnacos/metrics" Classic Open Nothing Plain [Unthrottled, ConsolePort]
+        scrapeMetrics: metrics() => Response::Media("text/plain");
+}
 
 /// `/health`: `success`, or 503 with the reason, as in r-nacos.
 fn health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {

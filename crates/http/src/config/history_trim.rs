@@ -1,22 +1,23 @@
 //! Deletes the old history of all configs.
 
-use std::sync::Arc;
-
-use crate::form;
-use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::extension_routes::{Context, extension_routes};
+use domain::api::configs::{HistoryTrimJson, TrimHistoryParams};
 use engine::error::Result;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Delete "/v3/console/rnacos/configs/history" Console OperatorWrite Leader V3 trim_history;
-};
+extension_routes! {
+    /// Deletes the old history of all configs. This also works while disk space is low.
+    Delete "/v3/console/rnacos/configs/history" Console OperatorWrite Leader V3
+        trimConfigHistory: async trim_history(TrimHistoryParams) -> HistoryTrimJson;
+}
 
-fn trim_history(call: Call<'_>) -> Result<HandlerOutput> {
-    let before_ms = form::parse_numeric_param(call.params.required("beforeMs")?, "long")?;
-    let mut caller = call.caller();
-    caller.release_options.is_dry_run = call.params.flag("dryRun")?.unwrap_or(false);
-
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { services.configs.history_trimmer.trim(before_ms, &caller).await })
+async fn trim_history(
+    Context { services, mut caller }: Context,
+    params: TrimHistoryParams,
+) -> Result<HistoryTrimJson> {
+    caller.release_options.is_dry_run = params.dry_run;
+    services
+        .configs
+        .history_trimmer
+        .trim(params.before_ms, &caller)
+        .await
 }

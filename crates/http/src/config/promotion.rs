@@ -1,17 +1,22 @@
 //! The plan for promoting or cloning configs to a namespace.
 
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
-use domain::api::promotion::PromotionRequest;
+use crate::routes::Call;
+use domain::api::promotion::{PromotionPlan, PromotionRequest};
 use engine::error::{Error, Result};
 use rnacos_service::config::promotion;
 
 // A lagging node could miss a key that was just marked, so these routes wait for the leader's state.
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/rnacos/configs/promotion"   Admin   Checked Leader V3 plan_promotion [ReadOnly];
-    Post "/v3/console/rnacos/configs/promotion" Console Checked Leader V3 plan_promotion [ReadOnly];
-};
+extension_routes! {
+    /// Like `planPromotion`, in the admin API.
+    Post "/v3/admin/rnacos/configs/promotion" Admin Checked Leader V3 [ReadOnly]
+        planAdminPromotion: plan_promotion() body(PromotionRequest) -> PromotionPlan;
+
+    /// Plans the promotion or cloning of configs, and writes nothing. `createRelease` publishes the planned changes.
+    Post "/v3/console/rnacos/configs/promotion" Console Checked Leader V3 [ReadOnly]
+        planPromotion: plan_promotion() body(PromotionRequest) -> PromotionPlan;
+}
 
 fn plan_promotion(call: Call<'_>) -> Result<HandlerOutput> {
     let request: PromotionRequest = serde_json::from_slice(&call.request.body).map_err(|error| {

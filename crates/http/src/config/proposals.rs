@@ -5,30 +5,58 @@ use std::sync::Arc;
 use serde::Deserialize;
 
 use super::releases::{NamespacedChangeJson, build_release};
+use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::form;
 use crate::handler_output::HandlerOutput;
-use crate::request_names;
-use crate::routes::{Call, Route, route_table};
-use domain::api::proposals::SavedProposalJson;
+use crate::routes::Call;
+use domain::api::proposals::{
+    ApprovalRulesParams, ProposalActionParams, ProposalListParams, ProposalParams, SavedProposalJson,
+    SetApprovalRulesParams,
+};
 use domain::model::NamespaceId;
+use domain::proposal::review::ProposedContent;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
 use rnacos_service::base::release_options::{ProposalOptions, ProposalRevision};
+use rnacos_service::proposals::{ApprovalRulesView, ListedProposal};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/console/rnacos/proposals"       Console Checked        Log V3 list;
-    Post "/v3/console/rnacos/proposals"       Console Checked        Leader V3 save_proposal;
-    Put  "/v3/console/rnacos/proposals"       Console Checked        Leader V3 apply_proposal_action;
-    Get  "/v3/console/rnacos/proposals/texts" Console Checked        Log V3 proposal_contents;
-    Get  "/v3/console/rnacos/approvals"       Console NamespaceRead  Log V3 get_approval_rules;
-    Put  "/v3/console/rnacos/approvals"       Console NamespaceWrite Leader V3 set_approval_rules;
-};
+extension_routes! {
+    /// Lists the change proposals that the user may read.
+    Get "/v3/console/rnacos/proposals" Console Checked Log V3
+        listProposals: async list(ProposalListParams) -> Vec<ListedProposal>;
+
+    /// Opens a proposal, or replaces the contents of an open one.
+    Post "/v3/console/rnacos/proposals" Console Checked Leader V3
+        saveProposal: save_proposal(SaveProposalParams) body(SaveProposalJson) -> SavedProposalJson;
+
+    /// Reviews, schedules, publishes or withdraws a proposal.
+    Put "/v3/console/rnacos/proposals" Console Checked Leader V3
+        updateProposal: apply_proposal_action(ProposalActionParams) -> bool;
+
+    /// Returns the contents of a proposal, together with the published contents.
+    Get "/v3/console/rnacos/proposals/texts" Console Checked Log V3
+        getProposalContents: async proposal_contents(ProposalParams) -> Vec<ProposedContent>;
+
+    /// Returns the approval rules of a namespace. Administrators also get a preview of their effects.
+    Get "/v3/console/rnacos/approvals" Console NamespaceRead Log V3
+        getApprovalRules: async get_approval_rules(ApprovalRulesParams) -> ApprovalRulesView;
+
+    /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
+    Put "/v3/console/rnacos/approvals" Console NamespaceWrite Leader V3
+        setApprovalRules: set_approval_rules(SetApprovalRulesParams) -> bool;
+}
+
+parameters! {
+    struct SaveProposalParams {
+        /// Alternative to `dryRun` in the request body.
+        Optional dry_run "dryRun": bool,
+    }
+}
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "ProposalRequest")]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SaveProposalJson {
+struct SaveProposalJson {
     /// ID of the proposal to update; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
@@ -44,23 +72,19 @@ pub(super) struct SaveProposalJson {
     dry_run: bool,
 }
 
-/// Lists the change proposals that the client may read, or only the one with the ID `id`.
-fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = call.params.get("id").filter(|text| !text.is_empty());
-    let id = id
-        .map(|text| form::parse_numeric_param(text, "long"))
-        .transpose()?;
-    let services = Arc::clone(call.services);
-    let caller = call.caller();
-    call.reply_async(async move { services.proposals.list(&caller, id).await })
+async fn list(
+    Context { services, caller }: Context,
+    params: ProposalListParams,
+) -> Result<Vec<ListedProposal>> {
+    let id = (!params.id.is_empty()).then(|| form::parse_numeric_param(&params.id, "long"));
+    services.proposals.list(&caller, id.transpose()?).await
 }
 
-/// The contents of a proposal, together with the currently published contents.
-fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = form::parse_numeric_param(call.params.required("id")?, "long")?;
-    let services = Arc::clone(call.services);
-    let caller = call.caller();
-    call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
+async fn proposal_contents(
+    Context { services, caller }: Context,
+    params: ProposalParams,
+) -> Result<Vec<ProposedContent>> {
+    services.proposals.proposed_contents(&caller, params.id).await
 }
 
 /// The scheduled publish time of a proposal. The service layer decides whether permissions are rechecked at publish
@@ -72,8 +96,7 @@ fn scheduled_time(at_ms: i64) -> ScheduledTime {
     }
 }
 
-/// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveProposalJson`]).
-fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
+fn save_proposal(call: Call<'_>, params: SaveProposalParams) -> Result<HandlerOutput> {
     let body: SaveProposalJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with a `changes` field: {error}"
@@ -81,7 +104,7 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
     })?;
     let services = Arc::clone(call.services);
     let mut caller = call.caller();
-    caller.release_options.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
+    caller.release_options.is_dry_run = body.dry_run || params.dry_run;
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
             "a proposal must contain either config changes or approval rules".to_owned(),
@@ -141,10 +164,8 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Applies an `action` to a proposal: `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`. The other
-/// parameters are `id`, `revision` and, for some actions, `text` or `atMs`.
-fn apply_proposal_action(call: Call<'_>) -> Result<HandlerOutput> {
-    apply_proposal_edit(&call, parse_proposal_action(&call)?)
+fn apply_proposal_action(call: Call<'_>, params: ProposalActionParams) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, parse_proposal_action(&params)?)
 }
 
 fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
@@ -164,13 +185,17 @@ fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
     )
 }
 
-fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
-    let params = &call.params;
-    let id = form::parse_numeric_param(params.required("id")?, "long")?;
-    let action = params.required("action")?;
-    let revision = || form::parse_numeric_param(params.required("revision")?, "long");
-    let text = || params.get("text").unwrap_or_default().to_owned();
-    Ok(match action {
+fn parse_proposal_action(params: &ProposalActionParams) -> Result<Edit> {
+    let id = params.id;
+    let revision = || {
+        let text = params
+            .revision
+            .as_deref()
+            .ok_or(Error::missing_parameter("revision"))?;
+        form::parse_numeric_param(text, "long")
+    };
+    let text = || params.text.clone();
+    Ok(match params.action.as_str() {
         "approve" => Edit::Approve {
             id,
             revision: revision()?,
@@ -181,9 +206,9 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
         "schedule" => Edit::Schedule {
             id,
             revision: revision()?,
-            time: match params.get("atMs").filter(|text| !text.is_empty()) {
-                Some(text) => Some(scheduled_time(form::parse_numeric_param(text, "long")?)),
-                None => None,
+            time: match &*params.at_ms {
+                "" => None,
+                text => Some(scheduled_time(form::parse_numeric_param(text, "long")?)),
             },
         },
         "publish" => Edit::Publish {
@@ -200,36 +225,28 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     })
 }
 
-fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = request_names::raw_config_name(&call.params);
-    name.check_characters()?;
-    Ok(NamespaceId::from(name.namespace))
+async fn get_approval_rules(
+    Context { services, caller }: Context,
+    params: ApprovalRulesParams,
+) -> Result<ApprovalRulesView> {
+    let wanted = params
+        .rules
+        .map(|rules| parse_approval_rules(&params.namespace, &rules));
+    services
+        .proposals
+        .rules(&caller, params.namespace, wanted.transpose()?)
+        .await
 }
 
-/// The approval rules of a namespace. Administrators also get a preview: who could approve, which groups no rule
-/// covers, and which applications would fail. With `rules`, the preview is for the given rules instead.
-fn get_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = requested_namespace(&call)?;
-    let wanted = call
-        .params
-        .get("rules")
-        .map(|_| parse_approval_rules(&call))
-        .transpose()?;
-    let services = Arc::clone(call.services);
-    let caller = call.caller();
-    call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
+fn set_approval_rules(call: Call<'_>, params: SetApprovalRulesParams) -> Result<HandlerOutput> {
+    let rules = parse_approval_rules(&params.namespace, &params.rules)?;
+    apply_proposal_edit(&call, Edit::SetRules(rules))
 }
 
-/// Sets the approval rules of a namespace from `rules`, a JSON list such as
-/// `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an approved proposal.
-fn set_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
-    apply_proposal_edit(&call, Edit::SetRules(parse_approval_rules(&call)?))
-}
-
-fn parse_approval_rules(call: &Call<'_>) -> Result<ProposedRules> {
+fn parse_approval_rules(namespace: &NamespaceId, rules: &str) -> Result<ProposedRules> {
     Ok(ProposedRules {
-        namespace_id: requested_namespace(call)?.as_public_str().to_owned(),
-        rules: serde_json::from_str(call.params.required("rules")?)
+        namespace_id: namespace.as_public_str().to_owned(),
+        rules: serde_json::from_str(rules)
             .map_err(|error| Error::Invalid(format!("rules must be a JSON array: {error}")))?,
     })
 }

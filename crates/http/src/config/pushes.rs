@@ -4,26 +4,37 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::Kind;
+use domain::api::configs::RevisionListParams;
 use domain::config::push::{
-    AdoptedRevision, AdoptionRequest, ConflictRequest, IntendedChange, PushMode, PushedChange,
+    AdoptedRevision, AdoptionRequest, ConflictRequest, IntendedChange, PushConflict, PushMode, PushedChange,
+    RevisionList,
 };
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use engine::error::{Error, Result};
 use rnacos_service::config::RawConfigName;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/admin/rnacos/pushes/revisions" Admin ConfigList Log    V3 list_revisions;
-    Post "/v3/admin/rnacos/pushes/conflicts" Admin Checked    Log    V3 find_conflicts;
-    Post "/v3/admin/rnacos/pushes/adoptions" Admin Checked    Leader V3 adopt;
-};
+extension_routes! {
+    /// Lists the change that made each config of a namespace, and the deletions that a push may not revert.
+    Get "/v3/admin/rnacos/pushes/revisions" Admin ConfigList Log V3
+        listConfigRevisions: list_revisions(RevisionListParams) -> RevisionList;
 
-fn list_revisions(call: Call<'_>) -> Result<HandlerOutput> {
+    /// Returns the conflict of each change of a push, or null if it has none.
+    Post "/v3/admin/rnacos/pushes/conflicts" Admin Checked Log V3
+        findPushConflicts: find_conflicts() body(ConflictRequest) -> Vec<Option<PushConflict>>;
+
+    /// Records that a directory matches these revisions, so that later pushes may replace them.
+    Post "/v3/admin/rnacos/pushes/adoptions" Admin Checked Leader V3
+        adoptConfigRevisions: adopt() body(AdoptionRequest) -> bool;
+}
+
+fn list_revisions(call: Call<'_>, params: RevisionListParams) -> Result<HandlerOutput> {
+    let namespace = params.namespace_id.or(params.tenant);
     let name = RawConfigName {
-        namespace: call.params.namespace(),
+        namespace: namespace.as_deref(),
         ..RawConfigName::default()
     };
     name.check_characters()?;

@@ -7,9 +7,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::change_json::ChangeJson;
+use crate::extension_routes::extension_routes;
+use crate::form::parse_optional_number;
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::release_options::{ReleaseParams, with_release_options};
+use crate::routes::Call;
+use domain::api::releases::RollbackParams;
 use domain::config::push::SeenVersion;
+use domain::config::rollback::RollbackPlan;
 use domain::model::gray_step::GrayStep;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
@@ -19,20 +24,30 @@ use rnacos_service::config::gray_steps::GrayStepResult;
 use rnacos_service::release::{Release, ReleaseResult};
 use rnacos_service::undo::{UndoResult, UndoTarget};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/rnacos/releases"            Admin   Checked    Leader V3 release;
-    Post "/v3/console/rnacos/releases"          Console Checked    Leader V3 release;
-    Get  "/v3/admin/rnacos/releases/rollback"   Admin   ConfigRead Log    V3 plan_rollback;
-    Get  "/v3/console/rnacos/releases/rollback" Console ConfigRead Log    V3 plan_rollback;
-};
+extension_routes! {
+    /// Like `createRelease`, in the admin API.
+    Post "/v3/admin/rnacos/releases" Admin Checked Leader V3
+        createAdminRelease: release(ReleaseParams) body(ReleaseJson) -> ReleaseOutcomeJson;
+
+    /// Publishes, proposes, schedules or reverts config changes.
+    Post "/v3/console/rnacos/releases" Console Checked Leader V3
+        createRelease: release(ReleaseParams) body(ReleaseJson) -> ReleaseOutcomeJson;
+
+    /// Like `planRollback`, in the admin API.
+    Get "/v3/admin/rnacos/releases/rollback" Admin ConfigRead Log V3
+        planAdminRollback: plan_rollback(RollbackParams) -> RollbackPlan;
+
+    /// Returns the version that a rollback of a config restores, or the reason why there is none.
+    Get "/v3/console/rnacos/releases/rollback" Console ConfigRead Log V3
+        planRollback: plan_rollback(RollbackParams) -> RollbackPlan;
+}
 
 /// A release request, with one of `changes`, `gray` and `undo`. Unknown fields are rejected, because a request with a misspelled
 /// `dryRun` would publish.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "ReleaseRequest")]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-pub(super) struct ReleaseJson {
+struct ReleaseJson {
     changes: Vec<NamespacedChangeJson>,
     undo: Option<UndoJson>,
     gray: Option<GrayStep>,
@@ -80,7 +95,7 @@ struct UndoJson {
 /// The result of a release request.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(untagged)]
-pub(super) enum ReleaseOutcomeJson {
+enum ReleaseOutcomeJson {
     /// The result of a request that reverts releases, or null if there is nothing to revert.
     Undone(Option<UndoResult>),
     /// The result of a request that publishes config changes.
@@ -117,8 +132,8 @@ fn seen_versions(changes: &[NamespacedChangeJson]) -> Result<HashMap<ConfigKey, 
 }
 
 /// The caller with its release options, which may be in the body or in parameters.
-fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
-    let mut caller = call.caller_with_release_options()?;
+fn caller_for_release(call: &Call<'_>, params: ReleaseParams, body: &ReleaseJson) -> Caller {
+    let mut caller = with_release_options(call.caller(), params);
     let routing = &mut caller.release_options;
     for (given, text) in [
         (&body.reason, &mut routing.reason),
@@ -140,10 +155,10 @@ fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     if body.part_of.is_some() {
         routing.multi_part = Some(MultiPartRelease::from_id(body.part_of));
     }
-    Ok(caller)
+    caller
 }
 
-fn release(call: Call<'_>) -> Result<HandlerOutput> {
+fn release(call: Call<'_>, params: ReleaseParams) -> Result<HandlerOutput> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with a `changes` field: {error}"
@@ -159,7 +174,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             "unknown field {name:.64} in a config change"
         )));
     }
-    let caller = caller_for_release(&call, &body)?;
+    let caller = caller_for_release(&call, params, &body);
     let services = Arc::clone(call.services);
     match (body.undo, body.gray, body.changes.is_empty()) {
         (None, Some(step), true) => call.reply_async(async move {
@@ -203,11 +218,8 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-fn plan_rollback(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config_key()?;
-    let at_ms = call
-        .params
-        .number("changedAtMs", "long")
+fn plan_rollback(call: Call<'_>, params: RollbackParams) -> Result<HandlerOutput> {
+    let at_ms = parse_optional_number(&params.changed_at_ms, "long")
         .map_err(|_| Error::Invalid("changedAtMs must be a time in milliseconds".to_owned()))?;
-    call.reply_blocking(move |services| services.configs.history.plan_rollback(&key, at_ms))
+    call.reply_blocking(move |services| services.configs.history.plan_rollback(&params.key, at_ms))
 }

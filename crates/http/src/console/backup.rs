@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
+use http::StatusCode;
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue};
-use http::{Response, StatusCode};
 use serde::Serialize;
 
+use crate::extension_routes::{extension_routes, parameters};
 use crate::guard;
 use crate::handler_output::HandlerOutput;
+use crate::openapi::Response;
 use crate::reply::{self, Reply, TEXT_PLAIN_UTF8};
 use crate::response_body::ResponseBody;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::model::format_date_time;
 use engine::clock;
 use engine::error::Result;
@@ -20,26 +22,48 @@ use rnacos_service::backup::{BackupResults, BackupScope};
 /// Header with the maximum size of the response, so that the client can check for free disk space first.
 const MAX_BACKUP_SIZE_HEADER: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/backup"  Console Users Nothing V3    backup;
-    Get "/v3/console/rnacos/backups" Console Users Nothing V3    scheduled_backups;
-    Get "/rnacos/backup"             Classic Open  Nothing Plain download_with_token [ConsolePort];
-};
+extension_routes! {
+    /// Downloads a backup.
+    Get "/v3/console/rnacos/backup" Console Users Nothing V3
+        downloadBackup: backup(BackupParams) => Response::Media("application/octet-stream");
 
-/// Downloads the entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also
-/// omits users, their permissions and the audit log.
-fn backup(call: Call<'_>) -> Result<HandlerOutput> {
-    let scope = BackupScope {
-        users: call.params.flag("users")?.unwrap_or(true),
-        secrets: call.params.flag("secrets")?.unwrap_or(true),
-    };
-    call.services.operation.backups.check_for_corruption()?;
-    download(&call, scope)
+    /// Returns the settings and results of the automatic backups of this node.
+    Get "/v3/console/rnacos/backups" Console Users Nothing V3
+        getScheduledBackups: scheduled_backups() -> ScheduledBackupsJson;
+
+    /// Downloads a backup, as in r-nacos.
+    Get "/rnacos/backup" Classic Open Nothing Plain [ConsolePort]
+        downloadBackupWithToken: download_with_token(TokenBackupParams) => Response::Media("application/octet-stream");
 }
 
-fn download(call: &Call<'_>, scope: BackupScope) -> Result<HandlerOutput> {
-    let allows_stale = call.params.flag("allowStale")?;
+parameters! {
+    struct BackupParams {
+        /// Set to `false` to omit all secrets from the backup.
+        Optional secrets "secrets": Option<bool>,
+        /// Set to `false` to omit users, their permissions and the audit log.
+        Optional users "users": Option<bool>,
+        /// Set to `true` to get a backup even if no quorum confirms that the node has all changes.
+        Optional allow_stale "allowStale": Option<bool>,
+    }
+
+    struct TokenBackupParams {
+        /// The value of `RNACOS_BACKUP_TOKEN`.
+        Required token "token": Option<String>,
+        /// Set to `true` to get a backup even if no quorum confirms that the node has all changes.
+        Optional allow_stale "allowStale": Option<bool>,
+    }
+}
+
+fn backup(call: Call<'_>, params: BackupParams) -> Result<HandlerOutput> {
+    let scope = BackupScope {
+        users: params.users.unwrap_or(true),
+        secrets: params.secrets.unwrap_or(true),
+    };
+    call.services.operation.backups.check_for_corruption()?;
+    download(&call, scope, params.allow_stale)
+}
+
+fn download(call: &Call<'_>, scope: BackupScope, allows_stale: Option<bool>) -> Result<HandlerOutput> {
     let user = call.identity.name();
     let from = guard::trusted_client_ip(call.request);
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
@@ -61,7 +85,7 @@ fn backup_file_reply(services: Arc<Services>, scope: BackupScope, is_current: bo
         let created = services.operation.backups.write(is_current, scope, writer);
         created.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
     });
-    let mut reply = Response::new(content);
+    let mut reply = Reply::new(content);
     let headers = reply.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     headers.insert(MAX_BACKUP_SIZE_HEADER, HeaderValue::from(bytes_max));
@@ -77,7 +101,7 @@ fn backup_file_reply(services: Arc<Services>, scope: BackupScope, is_current: bo
 
 /// The automatic backups of a node.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct ScheduledBackupsJson {
+struct ScheduledBackupsJson {
     node: u64,
     /// The backup schedule; null if automatic backups are disabled.
     plan: Option<BackupPlanJson>,
@@ -110,9 +134,8 @@ fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(ScheduledBackupsJson { node, plan, last })
 }
 
-/// Downloads a backup through the r-nacos route. `token` must equal the backup token in the settings.
-fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
-    let given = call.params.get("token").unwrap_or_default();
+fn download_with_token(call: Call<'_>, params: TokenBackupParams) -> Result<HandlerOutput> {
+    let given = params.token.as_deref().unwrap_or_default();
     if !call.services.operation.backups.is_valid_token(given) {
         let reason = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
         return Ok(HandlerOutput::Ready(reply::reply(
@@ -125,5 +148,5 @@ fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
         users: true,
         secrets: true,
     };
-    download(&call, scope)
+    download(&call, scope, params.allow_stale)
 }

@@ -1,67 +1,92 @@
 //! Cluster functions of the console: members, leadership, charts and connected clients.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 
-use crate::form::{self, Params};
-use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::extension_routes::{Context, extension_routes, parameters};
 use engine::error::{Error, Result};
 use rnacos_service::clients::ConnectedClient;
+use rnacos_service::clients::request_stats::ClusterBusiestClients;
+use rnacos_service::cluster::load_history::NodeTrend;
+use rnacos_service::cluster::members::MemberState;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/members" Console Operator      Nothing V3 list_members;
-    Delete "/v3/console/rnacos/members" Console OperatorWrite Nothing V3 remove_member;
-    Post   "/v3/console/rnacos/leader"  Console OperatorWrite Nothing V3 transfer_leadership;
-    Get    "/v3/console/rnacos/trends"  Console Operator      Nothing V3 get_load_trends;
-    Get    "/v3/console/rnacos/clients" Console Operator      Nothing V3 list_clients;
-    Get    "/v3/console/rnacos/clients/busiest" Console Operator Nothing V3 busiest_clients;
-};
+extension_routes! {
+    /// Lists the members of the cluster.
+    Get "/v3/console/rnacos/members" Console Operator Nothing V3
+        listMembers: async list_members() -> Vec<MemberState>;
 
-fn list_members(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { Ok(services.cluster.members().await) })
+    /// Removes a member from the cluster.
+    Delete "/v3/console/rnacos/members" Console OperatorWrite Nothing V3
+        removeMember: async remove_member(RemoveMemberParams) -> bool;
+
+    /// Transfers the leadership to a node.
+    Post "/v3/console/rnacos/leader" Console OperatorWrite Nothing V3
+        transferLeadership: async transfer_leadership(LeaderParams) -> bool;
+
+    /// Returns the recent load of each node.
+    Get "/v3/console/rnacos/trends" Console Operator Nothing V3
+        getTrends: async get_load_trends(TrendParams) -> Vec<NodeTrend>;
+
+    /// Lists the gRPC connections of all nodes.
+    Get "/v3/console/rnacos/clients" Console Operator Nothing V3
+        listClients: async list_clients(ClientFilterParams) -> ClusterClientsJson;
+
+    /// Lists the clients that caused the most load in the last few minutes.
+    Get "/v3/console/rnacos/clients/busiest" Console Operator Nothing V3
+        listBusiestClients: async busiest_clients() -> ClusterBusiestClients;
 }
 
-fn node_id_param(params: &Params<'_>) -> Result<u64> {
-    form::parse_numeric_param(params.required("node")?, "long")
+parameters! {
+    struct RemoveMemberParams {
+        /// The ID of the node to remove.
+        Required node "node": u64,
+    }
+
+    struct LeaderParams {
+        /// The ID of the node that becomes the leader.
+        Required node "node": u64,
+    }
+
+    struct TrendParams {
+        /// Time range: `hour` (the default) or `day`.
+        Optional range "range": String,
+    }
+
+    pub(super) struct ClientFilterParams {
+        /// Returns only clients whose address, application, version or ID contains this text.
+        Optional part "part": String,
+    }
 }
 
-fn remove_member(call: Call<'_>) -> Result<HandlerOutput> {
-    let node = node_id_param(&call.params)?;
-    let services = Arc::clone(call.services);
-    call.await_and_reply_success(async move { services.cluster.remove_member(node).await }, true)
+async fn list_members(Context { services, .. }: Context) -> Result<Vec<MemberState>> {
+    Ok(services.cluster.members().await)
 }
 
-fn transfer_leadership(call: Call<'_>) -> Result<HandlerOutput> {
-    let node = node_id_param(&call.params)?;
-    let services = Arc::clone(call.services);
-    call.await_and_reply_success(
-        async move { services.cluster.transfer_leadership(node).await },
-        true,
-    )
+async fn remove_member(Context { services, .. }: Context, params: RemoveMemberParams) -> Result<bool> {
+    services.cluster.remove_member(params.node).await?;
+    Ok(true)
 }
 
-/// Load of the nodes during the last hour, or with `range=day` during the last day.
-fn get_load_trends(call: Call<'_>) -> Result<HandlerOutput> {
-    let day = match call.params.get("range") {
-        None | Some("" | "hour") => false,
-        Some("day") => true,
-        Some(other) => {
+async fn transfer_leadership(Context { services, .. }: Context, params: LeaderParams) -> Result<bool> {
+    services.cluster.transfer_leadership(params.node).await?;
+    Ok(true)
+}
+
+async fn get_load_trends(Context { services, .. }: Context, params: TrendParams) -> Result<Vec<NodeTrend>> {
+    let day = match params.range.as_str() {
+        "" | "hour" => false,
+        "day" => true,
+        other => {
             return Err(Error::Invalid(format!(
                 "invalid range '{other}': expected hour or day"
             )));
         }
     };
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { Ok(services.cluster.cluster_load_history(day).await) })
+    Ok(services.cluster.cluster_load_history(day).await)
 }
 
 /// The clients of all nodes.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct ClusterClientsJson {
+struct ClusterClientsJson {
     /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
     clients: Vec<ConnectionJson>,
@@ -74,26 +99,20 @@ pub(super) struct ConnectionJson {
     pub(super) client: ConnectedClient,
 }
 
-/// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or ID contains
-/// that substring.
-fn list_clients(call: Call<'_>) -> Result<HandlerOutput> {
-    let part = call.params.get("part").map(str::trim).unwrap_or_default();
-    let part = part.to_owned();
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        let (clients, silent) = services.clients.cluster_clients(&part).await;
-        let clients = clients
-            .into_iter()
-            .map(|(node, client)| ConnectionJson { node, client });
-        Ok(ClusterClientsJson {
-            silent,
-            clients: clients.collect(),
-        })
+async fn list_clients(
+    Context { services, .. }: Context,
+    params: ClientFilterParams,
+) -> Result<ClusterClientsJson> {
+    let (clients, silent) = services.clients.cluster_clients(params.part.trim()).await;
+    let clients = clients
+        .into_iter()
+        .map(|(node, client)| ConnectionJson { node, client });
+    Ok(ClusterClientsJson {
+        silent,
+        clients: clients.collect(),
     })
 }
 
-/// Clients that caused the most load on any node in the last few minutes.
-fn busiest_clients(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { Ok(services.clients.cluster_busiest_clients().await) })
+async fn busiest_clients(Context { services, .. }: Context) -> Result<ClusterBusiestClients> {
+    Ok(services.clients.cluster_busiest_clients().await)
 }

@@ -1,16 +1,14 @@
 //! The callers and dependencies of a service, and the client processes connected to the cluster.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 
-use super::cluster::ConnectionJson;
+use super::cluster::{ClientFilterParams, ConnectionJson};
+use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
-use crate::pagination::parse_page_v3;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::{Kind, VisibilityFilter};
 use domain::api::services::{CalledServiceJson, CallersJson, DependenciesJson};
-use domain::model::NamespaceId;
+use domain::model::{NamespaceId, PageRequest, ServiceKey};
 use engine::error::Result;
 use rnacos_service::clients::processes::ClientProcess;
 use rnacos_service::service_graph::{CalledService, CallerGroup, ServiceDependencies};
@@ -18,14 +16,26 @@ use rnacos_service::service_graph::{CalledService, CallerGroup, ServiceDependenc
 /// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
 const CONNECTIONS_MAX: usize = 100;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/neighbours" Console NamingRead Registry V3 service_dependencies;
-    Get "/v3/console/rnacos/clients/processes"   Console Operator   Nothing  V3 list_processes;
-};
+extension_routes! {
+    /// Returns the callers and dependencies of a service.
+    Get "/v3/console/rnacos/services/neighbours" Console NamingRead Registry V3
+        getServiceDependencies: service_dependencies(ServiceKey) -> DependenciesJson;
 
-fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_key()?;
+    /// Lists the gRPC connections of all nodes, grouped by process.
+    Get "/v3/console/rnacos/clients/processes" Console Operator Nothing V3
+        listClientProcesses: async list_processes(ProcessListParams) -> ProcessPageJson;
+}
+
+parameters! {
+    struct ProcessListParams {
+        ..filter: ClientFilterParams,
+        ..page: PageRequest,
+        /// Returns only the client process that owns the connection with this ID.
+        Optional id "id": String,
+    }
+}
+
+fn service_dependencies(call: Call<'_>, service: ServiceKey) -> Result<HandlerOutput> {
     let naming = call.visibility_filter(Kind::Naming, None)?;
     // A user without read permission for any config still sees the service dependencies.
     let config = call
@@ -74,7 +84,7 @@ fn called_service_json(called: &CalledService) -> CalledServiceJson {
 /// A page of client processes.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ProcessPageJson {
+struct ProcessPageJson {
     /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
     total_count: usize,
@@ -93,32 +103,21 @@ struct ProcessJson {
     connections: Vec<ConnectionJson>,
 }
 
-/// A page of the clients connected over gRPC to any node, grouped into processes. `part` filters by
-/// substring, as in the client list. With `id`, only the process that has this connection.
-fn list_processes(call: Call<'_>) -> Result<HandlerOutput> {
-    let text = |name| {
-        call.params
-            .get(name)
-            .map(str::trim)
-            .unwrap_or_default()
-            .to_owned()
-    };
-    let part = text("part");
-    let id = text("id");
-    let page = parse_page_v3(&call.params)?;
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        let (mut all, silent) = services.clients.processes(&part).await;
-        if !id.is_empty() {
-            all.retain(|process| process.connections.iter().any(|(_, client)| client.id == id));
-        }
-        let total_count = all.len();
-        let shown = all.into_iter().skip(page.offset()).take(page.size);
-        Ok(ProcessPageJson {
-            silent,
-            total_count,
-            processes: shown.map(process_json).collect(),
-        })
+async fn list_processes(
+    Context { services, .. }: Context,
+    params: ProcessListParams,
+) -> Result<ProcessPageJson> {
+    let (mut all, silent) = services.clients.processes(params.filter.part.trim()).await;
+    let id = params.id.trim();
+    if !id.is_empty() {
+        all.retain(|process| process.connections.iter().any(|(_, client)| client.id == id));
+    }
+    let total_count = all.len();
+    let shown = all.into_iter().skip(params.page.offset()).take(params.page.size);
+    Ok(ProcessPageJson {
+        silent,
+        total_count,
+        processes: shown.map(process_json).collect(),
     })
 }
 

@@ -4,22 +4,24 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::{Kind, Resource};
 use domain::api::services::ServiceKeyJson;
 use domain::model::ServiceKey;
 use domain::naming::DnsNameError;
 use engine::error::Result;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/dns" Console NamingRead Registry V3 get_dns_name;
-};
+extension_routes! {
+    /// Returns the DNS name of a service, or the reason why it has none.
+    Get "/v3/console/rnacos/services/dns" Console NamingRead Registry V3
+        getServiceDnsName: get_dns_name(ServiceKey) -> ServiceDnsJson<'_>;
+}
 
 /// The DNS name of a service. If DNS is disabled, only the fields `reason` and `others` are present.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct ServiceDnsJson<'a> {
+struct ServiceDnsJson<'a> {
     #[serde(flatten)]
     names: Option<DnsNamesJson<'a>>,
     /// Why the service has no DNS name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
@@ -41,8 +43,7 @@ struct DnsNamesJson<'a> {
     shadowed_by: Option<ServiceKeyJson>,
 }
 
-fn get_dns_name(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_key()?;
+fn get_dns_name(call: Call<'_>, service: ServiceKey) -> Result<HandlerOutput> {
     let Some(dns) = &call.services.naming.dns else {
         return call.reply(ServiceDnsJson {
             names: None,

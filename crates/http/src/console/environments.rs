@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
-use crate::pagination::{PageJson, parse_page_v3};
-use crate::routes::{Call, Route, route_table};
+use crate::pagination::PageJson;
+use crate::routes::Call;
 use domain::access::Kind;
-use domain::api::configs::{EnvironmentCellJson, EnvironmentRowJson, EnvironmentsJson};
+use domain::api::configs::{CompareParams, EnvironmentCellJson, EnvironmentRowJson, EnvironmentsJson};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 use rnacos_service::config::environments::{
@@ -15,10 +16,12 @@ use rnacos_service::config::environments::{
 };
 use rnacos_service::search_pattern::SearchPattern;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/configs/stages" Console ConfigList Log V3 compare_environments;
-};
+extension_routes! {
+    /// Lists the configs of several namespaces side by side.
+    Get "/v3/console/rnacos/configs/stages" Console ConfigList Log V3
+        compareEnvironments: compare_environments(CompareParams)
+        -> EnvironmentsJson<'_, PageJson<Vec<EnvironmentRowJson<'_>>>>;
+}
 
 /// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without
 /// content.
@@ -36,15 +39,10 @@ const COMPARISON_NAMES: [(&str, ContentComparison); 6] = [
     ("unknown", ContentComparison::Unknown),
 ];
 
-/// Compares the configs of several namespaces. `withText=true` adds the contents of configs that differ between
-/// namespaces.
-fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = parse_page_v3(&call.params)?;
-    let with_text = call.params.flag("withText")?.unwrap_or(false);
-    let ids = call.params.list_elements("namespaces");
-    if ids.is_empty() {
-        return Err(Error::missing_parameter("namespaces"));
-    }
+fn compare_environments(call: Call<'_>, params: CompareParams) -> Result<HandlerOutput> {
+    let page = params.page;
+    let with_text = params.with_text;
+    let ids = params.namespaces;
     if ids.len() > ENVIRONMENTS_MAX {
         return Err(Error::Invalid(format!(
             "at most {ENVIRONMENTS_MAX} namespaces can be compared, got {}",
@@ -58,10 +56,10 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
         namespaces.push((id, visible));
     }
     let wanted = EnvironmentFilter {
-        name: SearchPattern::substring(call.params.get("name").unwrap_or_default())?,
-        is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
-        without_ai: super::search::excludes_ai_configs(&call.params)?,
-        comparison: match call.params.get("state").unwrap_or_default() {
+        name: SearchPattern::substring(&params.name)?,
+        is_overlapping: params.overlapping,
+        without_ai: params.ai.without_ai,
+        comparison: match params.state.as_str() {
             "" => None,
             text => {
                 let known = COMPARISON_NAMES.iter().find(|(name, _)| *name == text);

@@ -12,38 +12,87 @@ use migration::report::ImportResultsJson;
 use serde::Serialize;
 
 use super::registry_sync::parse_registry;
+use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
+use crate::release_options::with_release_options;
 use crate::reply::{self, Reply};
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
+use domain::api::parameters::Text;
+use domain::api::sync::{ImportOptionParams, InventoryParams};
 use domain::model::Reason;
 use engine::error::{Error, Result};
-use rnacos_service::api_code;
-use rnacos_service::imports::{ImportOptions, ImportSource};
+use migration::inventory::Inventory;
+use migration::notice::Topic;
+use rnacos_service::imports::{ImportOptions, ImportSource, JobStatus};
+use rnacos_service::{Caller, api_code};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v3/console/rnacos/import"     Console Users Leader V3 import [Copies];
-    Get    "/v3/console/rnacos/import/inventory" Console Users Leader V3 get_inventory;
-    Get    "/v3/console/rnacos/import/job" Console Users Log V3 get_import_job;
-    Post   "/v3/console/rnacos/import/job" Console Users Leader V3 start_import [Upload];
-    Delete "/v3/console/rnacos/import/job" Console Users Log V3 cancel;
-};
+extension_routes! {
+    /// Imports a list of configs, services, users and other items from another registry.
+    Post "/v3/console/rnacos/import" Console Users Leader V3 [Copies]
+        importItems: import(ImportParams) body(Vec<Item>) -> ImportResultsJson<Topic>;
+
+    /// Lists the items of this cluster, and what it means if another registry does not have them.
+    Get "/v3/console/rnacos/import/inventory" Console Users Leader V3
+        getImportInventory: async get_inventory(InventoryParams) -> Inventory;
+
+    /// Returns the running or latest import job, or null if there was none.
+    Get "/v3/console/rnacos/import/job" Console Users Log V3
+        getImportJob: async get_import_job() -> Option<JobStatus>;
+
+    /// Starts an import from another registry.
+    Post "/v3/console/rnacos/import/job" Console Users Leader V3 [Upload]
+        startImportJob: start_import(ImportJobParams) -> bool;
+
+    /// Cancels the import job. Data that was already written is kept.
+    Delete "/v3/console/rnacos/import/job" Console Users Log V3
+        cancelImportJob: async cancel() -> bool;
+}
+
+parameters! {
+    struct ImportParams {
+        ..options: ImportOptionParams,
+        /// The change message recorded in the config history.
+        Optional message "message": String,
+        /// Address of the source registry. The last-synced state of the imported items is stored for this address.
+        Optional source "source": String,
+        /// The revision of the base before the source was read. Items synced later are kept.
+        Optional since "since": Option<Text<u64>>,
+    }
+
+    #[expect(dead_code, reason = "the file is taken from the request, which may have stored it on disk")]
+    struct ImportJobParams {
+        ..options: ImportOptionParams,
+        /// `nacos` or `r-nacos`.
+        Required from "from": String,
+        /// URL of the source registry. Required unless a file is uploaded.
+        Optional url "url": String,
+        /// A file exported from the r-nacos console.
+        Upload file "file": (),
+        /// User name for the source registry.
+        Optional remote_user "remoteUser": String,
+        /// Password for the source registry.
+        Optional remote_password "remotePassword": String,
+        /// An access token of Nacos, or the backup token of r-nacos.
+        Optional remote_token "remoteToken": String,
+        /// Comma-separated namespace IDs. The default is all namespaces.
+        Optional namespaces "namespaces": String,
+        /// Set to `false` to omit users, roles and permissions.
+        Optional users "users": Option<bool>,
+        /// Decrypts encrypted configs.
+        Optional decrypt "decrypt": bool,
+        /// The time zone of the times in a SQL dump of Nacos.
+        Hidden timezone "timezone": String,
+    }
+}
 
 /// Maximum number of items in an import request.
 const ITEMS_MAX: usize = 10_000;
 /// Maximum length of a remote registry's address, which is recorded in the history of each config.
 const URL_BYTES_MAX: usize = 500;
 
-/// Imports a JSON list of items and returns a result for each. Parameters: `policy` is `SKIP` (the default)
-/// or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the
-/// configs; `source` is the address of the registry for which the last-synced state is recorded.
-fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let mut options = parse_import_options(
-        &call,
-        call.params.get("message").unwrap_or_default(),
-        call.params.get("source"),
-    )?;
-    let since = call.params.get("since").map(str::parse).transpose();
+fn import(call: Call<'_>, params: ImportParams) -> Result<HandlerOutput> {
+    let mut options = parse_import_options(call.caller(), &params.options, &params.message, &params.source)?;
+    let since = params.since.as_deref().map(str::parse).transpose();
     options.since =
         since.map_err(|_| Error::Invalid("the parameter since must be a log index".to_owned()))?;
     let body = call.request.body.clone();
@@ -85,17 +134,20 @@ fn interrupted_reply(cause: String, results: impl Serialize) -> Reply {
     reply::with_reason(reply, error.reason())
 }
 
-/// Lists the items of this cluster, for a comparison with the registry at the address `source`.
-fn get_inventory(call: Call<'_>) -> Result<HandlerOutput> {
-    let source = call.params.get("source");
-    let source = parse_registry(&call, source.ok_or(Error::missing_parameter("source"))?)?;
-    let dependencies = Arc::clone(&call.services.migration.sync_dependencies);
-    call.reply_async(dependencies.inventory(source))
+async fn get_inventory(Context { services, .. }: Context, params: InventoryParams) -> Result<Inventory> {
+    let source = parse_registry(&params.source, &params.same_as, params.resembles.as_deref())?;
+    let dependencies = Arc::clone(&services.migration.sync_dependencies);
+    dependencies.inventory(source).await
 }
 
-/// Parses the import options from the parameters `policy`, `ignoreBase` and `dryRun`.
-fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
-    let overwrites = match call.params.get("policy").map(str::trim).unwrap_or_default() {
+/// `source` is the address of the registry whose sync base is updated, or empty.
+fn parse_import_options(
+    caller: Caller,
+    params: &ImportOptionParams,
+    message: &str,
+    source: &str,
+) -> Result<ImportOptions> {
+    let overwrites = match params.policy.trim() {
         "" | "SKIP" => false,
         "OVERWRITE" => true,
         other => {
@@ -104,7 +156,7 @@ fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) ->
             )));
         }
     };
-    let caller = call.caller_with_release_options()?;
+    let caller = with_release_options(caller, params);
     if caller.release_options.proposal.is_some() {
         return Err(Error::Invalid(
             "an import cannot be submitted as a proposal: import into another namespace, then open a proposal to \
@@ -115,37 +167,32 @@ fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) ->
     Ok(ImportOptions {
         overwrites,
         message: message.to_owned(),
-        registry: source
+        registry: Some(source)
             .filter(|source| !source.is_empty())
-            .map(|source| parse_registry(call, source))
+            .map(|source| parse_registry(source, &params.same_as, params.resembles.as_deref()))
             .transpose()?,
         since: None,
-        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+        ignores_base: params.ignore_base,
         caller,
         accounts: Arc::default(),
     })
 }
 
-/// The running or most recent import on any node of the cluster; `null` if there was none.
-fn get_import_job(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { Ok(services.migration.imports.status().await) })
+async fn get_import_job(Context { services, .. }: Context) -> Result<Option<JobStatus>> {
+    Ok(services.migration.imports.status().await)
 }
 
-/// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or
-/// an r-nacos export file or a Nacos SQL dump as `file`, the latter with a `timezone`;
-/// `remoteUser` and `remotePassword`, or the r-nacos backup token as
-/// `remoteToken`; comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
-fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
-    let source = parse_import_source(&call)?;
-    let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
+fn start_import(call: Call<'_>, params: ImportJobParams) -> Result<HandlerOutput> {
+    let source = parse_import_source(&call, &params)?;
+    let namespaces = params.namespaces.split(',');
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
-    let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
-    let wanted = wanted.with_decryption(call.params.flag("decrypt")?.unwrap_or(false));
+    let wanted = ImportFilter::new(namespaces, !params.users.unwrap_or(true));
+    let wanted = wanted.with_decryption(params.decrypt);
     let options = parse_import_options(
-        &call,
+        call.caller(),
+        &params.options,
         &format!("from {source}"),
-        source.registry_address().as_deref(),
+        &source.registry_address().unwrap_or_default(),
     )?;
     let services = Arc::clone(call.services);
     let started = async move {
@@ -158,9 +205,8 @@ fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(started, true)
 }
 
-fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
-    let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
-    let kind = match given("from") {
+fn parse_import_source(call: &Call<'_>, params: &ImportJobParams) -> Result<ImportSource> {
+    let kind = match params.from.trim() {
         "nacos" => SourceProduct::Nacos,
         "r-nacos" => SourceProduct::RNacos,
         "" => return Err(Error::missing_parameter("from")),
@@ -170,9 +216,9 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
             return Err(Error::Invalid(reason));
         }
     };
-    let url = given("url");
+    let url = params.url.trim();
     if url.is_empty() {
-        let zone = Some(given("timezone")).filter(|zone| !zone.is_empty());
+        let zone = Some(params.timezone.trim()).filter(|zone| !zone.is_empty());
         let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
         match (large, call.request.file()?) {
             (Some(upload), _) => return uploaded_source(upload, kind, zone),
@@ -184,8 +230,8 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         let reason = format!("the URL is longer than {URL_BYTES_MAX} bytes");
         return Err(Error::rejected(Reason::RemoteUnreachable, reason));
     }
-    let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
-    let source = match (given("remoteToken"), given("remoteUser")) {
+    let password = params.remote_password.clone();
+    let source = match (params.remote_token.trim(), params.remote_user.trim()) {
         ("", "") => ImportSource::from_server(url, Credentials::None, kind),
         ("", user) => ImportSource::from_server(url, Credentials::Password(user.to_owned(), password), kind),
         (token, _) if kind == SourceProduct::RNacos => {
@@ -207,14 +253,7 @@ fn uploaded_source(
     }
 }
 
-/// Cancels the import. Data that was already written is kept.
-fn cancel(call: Call<'_>) -> Result<HandlerOutput> {
-    let services = Arc::clone(call.services);
-    call.await_and_reply_success(
-        async move {
-            services.migration.imports.cancel().await;
-            Ok(())
-        },
-        true,
-    )
+async fn cancel(Context { services, .. }: Context) -> Result<bool> {
+    services.migration.imports.cancel().await;
+    Ok(true)
 }

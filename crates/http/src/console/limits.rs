@@ -2,21 +2,29 @@
 
 use std::sync::Arc;
 
-use crate::form;
+use crate::extension_routes::{Context, extension_routes};
+use crate::form::parse_optional_number;
 use crate::handler_output::HandlerOutput;
 use crate::reply::add_warning_header;
-use crate::routes::{Call, Route, route_table};
-use domain::api::clients::{CreatedLimitJson, NumberedLimit};
+use crate::routes::Call;
+use domain::api::clients::{CreateLimitParams, CreatedLimitJson, LimitParams, NumberedLimit};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::clients::limits::Limit;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/limits" Console Operator      Log V3 list [Unthrottled];
-    Post   "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 add [Unthrottled];
-    Delete "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 remove [Unthrottled];
-};
+extension_routes! {
+    /// Lists the rate and connection limits for clients.
+    Get "/v3/console/rnacos/limits" Console Operator Log V3 [Unthrottled]
+        listLimits: list() -> Vec<NumberedLimit>;
+
+    /// Adds a rate or connection limit for clients.
+    Post "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 [Unthrottled]
+        createLimit: add(CreateLimitParams) -> CreatedLimitJson;
+
+    /// Removes a client rate or connection limit.
+    Delete "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 [Unthrottled]
+        deleteLimit: async remove(LimitParams) -> bool;
+}
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let all = call.services.clients.limits.all().into_iter();
@@ -25,27 +33,20 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     ))
 }
 
-/// Adds a client rate or connection limit. Parameters: `address`, `user`, `requests`, `writes`,
-/// `connections`, `observe`, and `seconds` until it expires.
-fn add(call: Call<'_>) -> Result<HandlerOutput> {
-    let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
-    let figure = |name| {
-        let wrong = |_| Error::Invalid(format!("{name} must be an integer from 0 to {}", u32::MAX));
-        call.params.number::<u32>(name, "int").map_err(wrong)
-    };
-    let seconds = figure("seconds")?;
+fn add(call: Call<'_>, params: CreateLimitParams) -> Result<HandlerOutput> {
+    let seconds = parse_figure("seconds", params.seconds.as_deref())?;
     if seconds == Some(0) {
         return Err(Error::Invalid(
             "the duration of a client limit must be at least 1 second".to_owned(),
         ));
     }
     let limit = Limit {
-        address: text("address"),
-        user: text("user"),
-        requests: figure("requests")?,
-        writes: figure("writes")?,
-        connections: figure("connections")?,
-        observes: call.params.flag("observe")?.unwrap_or(false),
+        address: params.address.trim().to_owned(),
+        user: params.user.trim().to_owned(),
+        requests: parse_figure("requests", params.requests.as_deref())?,
+        writes: parse_figure("writes", params.writes.as_deref())?,
+        connections: parse_figure("connections", params.connections.as_deref())?,
+        observes: params.observe,
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
     let services = Arc::clone(call.services);
@@ -63,12 +64,12 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = form::parse_numeric_param(call.params.required("number")?, "int")?;
-    let services = Arc::clone(call.services);
-    let caller = call.caller();
-    call.await_and_reply_success(
-        async move { services.clients.limits.remove(number, &caller).await },
-        true,
-    )
+fn parse_figure(name: &str, text: Option<&str>) -> Result<Option<u32>> {
+    parse_optional_number(text.unwrap_or_default(), "int")
+        .map_err(|_| Error::Invalid(format!("{name} must be an integer from 0 to {}", u32::MAX)))
+}
+
+async fn remove(Context { services, caller }: Context, params: LimitParams) -> Result<bool> {
+    services.clients.limits.remove(params.number, &caller).await?;
+    Ok(true)
 }

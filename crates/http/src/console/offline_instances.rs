@@ -4,18 +4,21 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
+use crate::extension_routes::extension_routes;
+use crate::form::{parse_optional_number, required_text};
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::{Action, Resource};
-use domain::api::services::{OpenEndedInstanceJson, UpdatedInstancesJson};
+use domain::api::services::{EnableInstancesParams, OpenEndedInstanceJson, UpdatedInstancesJson};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use engine::clock;
 use engine::error::{Error, Result};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v3/console/rnacos/instances" Console Checked Leader   V3 set_instances_enabled;
-};
+extension_routes! {
+    /// Takes instances offline, or brings them online.
+    Put "/v3/console/rnacos/instances" Console Checked Leader V3
+        setInstancesEnabled: set_instances_enabled(EnableInstancesParams<InstanceRefJson>) -> UpdatedInstancesJson;
+}
 
 /// Maximum number of instances in a request. A search by host address has the same limit.
 const INSTANCES_MAX: usize = 1_000;
@@ -25,7 +28,7 @@ const OFFLINE_SECONDS_MAX: i64 = 31 * 86_400;
 /// An instance as returned by the search for instances by address. Other fields are ignored.
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct InstanceRefJson {
+struct InstanceRefJson {
     namespace_id: String,
     group_name: String,
     service_name: String,
@@ -34,24 +37,12 @@ pub(super) struct InstanceRefJson {
     cluster_name: String,
 }
 
-/// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the
-/// change expires.
-fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
-    let given = |name| {
-        call.params
-            .get(name)
-            .map(str::trim)
-            .filter(|text| !text.is_empty())
-    };
-    let unreadable = |kind, text: &str| Error::Unreadable {
-        kind,
-        text: text.to_owned(),
-    };
-    let enabled = call
-        .params
-        .flag("enabled")?
-        .ok_or(Error::missing_parameter("enabled"))?;
-    let named = given("instances").ok_or(Error::missing_parameter("instances"))?;
+fn set_instances_enabled(
+    call: Call<'_>,
+    params: EnableInstancesParams<InstanceRefJson>,
+) -> Result<HandlerOutput> {
+    let enabled = params.enabled;
+    let named = required_text("instances", &params.instances)?;
     let named: Vec<InstanceRefJson> = serde_json::from_str(named)
         .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
@@ -60,8 +51,7 @@ fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
             named.len()
         )));
     }
-    let seconds = given("seconds").map(|text| text.parse::<i64>().map_err(|_| unreadable("long", text)));
-    let seconds = seconds.transpose()?;
+    let seconds: Option<i64> = parse_optional_number(&params.seconds, "long")?;
     if seconds.is_some_and(|seconds| enabled || !(1..=OFFLINE_SECONDS_MAX).contains(&seconds)) {
         return Err(Error::Invalid(format!(
             "seconds must be from 1 to {OFFLINE_SECONDS_MAX}, and is only valid when taking instances offline"

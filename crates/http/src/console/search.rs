@@ -8,32 +8,93 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::service_outages::PageWithUnavailableServices;
-use crate::form::Params;
+use crate::extension_routes::{extension_routes, parameters};
+use crate::form::non_blank;
 use crate::handler_output::HandlerOutput;
 use crate::naming::{HealthJson, InstanceWithHealthJson};
-use crate::pagination::{PageJson, page_range, parse_page_v3};
+use crate::pagination::{PageJson, page_range};
 use crate::reply::LazyList;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::Kind;
-use domain::api::configs::FoundConfigJson;
-use domain::api::services::{FoundInstanceJson, ServiceKeyJson};
+use domain::api::configs::{ExcludeAiParams, FoundConfigJson};
+use domain::api::services::{FoundInstanceJson, InstanceSearchParams, ServiceKeyJson};
 use domain::kinds::StoredKind;
-use domain::model::{NamespaceId, Page};
+use domain::model::{NamespaceId, Page, PageRequest};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
+use rnacos_service::ai::AiSearchHit;
 use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, SortOrder};
 use rnacos_service::naming::find::{HostFilter, HostInstance};
 use rnacos_service::naming::lists::{ListedService, ServiceFilter};
 use rnacos_service::search_pattern::SearchPattern;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/ai"       Console Checked    Log      V3 search_ai_resources;
-    Get "/v3/console/rnacos/configs"  Console ConfigList Log      V3 search_configs;
-    Get "/v3/console/rnacos/services" Console NamingList Registry V3 search_services;
-    Get "/v3/console/rnacos/machines" Console NamingList Registry V3 search_instances;
-};
+extension_routes! {
+    /// Searches MCP servers, agents, prompts and skills.
+    Get "/v3/console/rnacos/ai" Console Checked Log V3
+        searchAiRegistry: search_ai_resources(AiSearchParams) -> PageJson<Vec<AiSearchHit>>;
+
+    /// Searches configs.
+    Get "/v3/console/rnacos/configs" Console ConfigList Log V3
+        searchConfigs: search_configs(ConfigSearchParams) -> PageJson<Vec<FoundConfigJson<'_>>>;
+
+    /// Searches services.
+    Get "/v3/console/rnacos/services" Console NamingList Registry V3
+        searchServices: search_services(ServiceSearchParams)
+        -> SummaryJson<PageWithUnavailableServices<PageJson<Vec<FoundServiceJson>>>>;
+
+    /// Searches the instances of all services by address.
+    Get "/v3/console/rnacos/machines" Console NamingList Registry V3
+        searchInstances: search_instances(InstanceSearchParams)
+        -> Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>;
+}
+
+parameters! {
+    struct SearchParams {
+        /// Filters by namespace. The default is all namespaces.
+        Optional namespace_id "namespaceId": String,
+        /// Also searches the namespaces that are in use, but were never created.
+        Optional uncreated "uncreated": bool,
+        /// Returns only resources whose name contains this text.
+        Optional name "name": String,
+    }
+
+    struct ConfigSearchParams {
+        ..search: SearchParams,
+        ..ai: ExcludeAiParams,
+        ..page: PageRequest,
+        /// Returns only configs whose content contains this text.
+        Optional content "content": String,
+        /// Returns only configs in this group.
+        Optional group_name "groupName": String,
+        /// Returns only configs with this tag.
+        Optional tag "tag": String,
+        /// Comma-separated config types.
+        Optional kind "type": Vec<String>,
+        /// Sort order: `changed` (the default) or `name`.
+        Optional order "order": String,
+        /// Includes the full content of each config that matches the `content` filter.
+        Optional with_text "withText": bool,
+    }
+
+    struct AiSearchParams {
+        ..search: SearchParams,
+        ..page: PageRequest,
+        /// Filters by resource type: `mcpServer`, `agent`, `prompt` or `skill`.
+        Optional kind "kind": String,
+    }
+
+    struct ServiceSearchParams {
+        ..search: SearchParams,
+        ..page: PageRequest,
+        /// Filters by group.
+        Optional group_name "groupName": String,
+        /// Filters by the address of an instance.
+        Optional instance "instance": String,
+        /// `true` omits services without instances.
+        Optional with_instances "withInstances": String,
+    }
+}
 
 /// Maximum size of one config's content in search results, in bytes. The console scans the content for
 /// passwords to mask.
@@ -41,22 +102,9 @@ const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
 /// Maximum total size of the contents in search results, in bytes. Additional results have no content.
 const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn trimmed_param(params: &Params<'_>, name: &str) -> String {
-    params.get(name).map(str::trim).unwrap_or_default().to_owned()
-}
-
-/// The namespace in the request; `None` for all.
-pub(super) fn optional_namespace(params: &Params<'_>) -> Option<NamespaceId> {
-    let id = params
-        .get("namespaceId")
-        .map(str::trim)
-        .filter(|id| !id.is_empty());
-    id.map(|id| NamespaceId::from(Some(id)))
-}
-
-/// Whether a list omits the configs that store MCP servers and agents.
-pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
-    Ok(params.flag("withoutAi")?.unwrap_or(false))
+/// The namespace in a request; `None` for all.
+pub(super) fn optional_namespace(id: &str) -> Option<NamespaceId> {
+    non_blank(id).map(NamespaceId::new)
 }
 
 /// The namespaces that a search covers.
@@ -68,11 +116,11 @@ pub(super) struct SearchScope {
 }
 
 impl SearchScope {
-    pub(super) fn parse(params: &Params<'_>) -> Result<SearchScope> {
-        Ok(SearchScope {
-            namespace: optional_namespace(params),
-            includes_uncreated: params.flag("uncreated")?.unwrap_or(false),
-        })
+    pub(super) fn new(namespace: &str, includes_uncreated: bool) -> SearchScope {
+        SearchScope {
+            namespace: optional_namespace(namespace),
+            includes_uncreated,
+        }
     }
 
     /// `in_use` returns the namespaces that have an item of the kind that is searched for.
@@ -97,22 +145,20 @@ impl SearchScope {
     }
 }
 
-/// Searches configs. `withText=true` adds the full content of each config that matches `content`, because the console
-/// cannot tell from a single line whether it must mask a password.
-fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let params = &call.params;
-    let page = parse_page_v3(&call.params)?;
-    let scope = SearchScope::parse(params)?;
+fn search_configs(call: Call<'_>, params: ConfigSearchParams) -> Result<HandlerOutput> {
+    let page = params.page;
+    let scope = SearchScope::new(&params.search.namespace_id, params.search.uncreated);
     let visible = call.visibility_filter(Kind::Config, scope.namespace.as_ref())?;
-    let with_text = params.flag("withText")?.unwrap_or(false);
+    // The console cannot tell from a single line whether it must mask a password, so it may ask for the full content.
+    let with_text = params.with_text;
     let search = ConfigSearchQuery {
-        name: SearchPattern::substring(&trimmed_param(params, "name"))?,
-        content: SearchPattern::substring(&trimmed_param(params, "content"))?,
-        group: trimmed_param(params, "groupName"),
-        tag: trimmed_param(params, "tag"),
-        kinds: params.list_elements("type"),
-        without_ai: excludes_ai_configs(params)?,
-        order: match &*trimmed_param(params, "order") {
+        name: SearchPattern::substring(params.search.name.trim())?,
+        content: SearchPattern::substring(params.content.trim())?,
+        group: params.group_name.trim().to_owned(),
+        tag: params.tag.trim().to_owned(),
+        kinds: params.kind,
+        without_ai: params.ai.without_ai,
+        order: match params.order.trim() {
             "" | "changed" => SortOrder::Changed,
             "name" => SortOrder::Name,
             other => {
@@ -160,13 +206,11 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
     }
 }
 
-/// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
-fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
-    let params = &call.params;
-    let page = parse_page_v3(&call.params)?;
-    let scope = SearchScope::parse(params)?;
-    let name = SearchPattern::substring(&trimmed_param(params, "name"))?;
-    let kinds = match &*trimmed_param(params, "kind") {
+fn search_ai_resources(call: Call<'_>, params: AiSearchParams) -> Result<HandlerOutput> {
+    let page = params.page;
+    let scope = SearchScope::new(&params.search.namespace_id, params.search.uncreated);
+    let name = SearchPattern::substring(params.search.name.trim())?;
+    let kinds = match params.kind.trim() {
         "" => vec![
             StoredKind::McpServer,
             StoredKind::Agent,
@@ -194,17 +238,16 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
-    let params = &call.params;
-    let page = parse_page_v3(&call.params)?;
-    let scope = SearchScope::parse(params)?;
+fn search_services(call: Call<'_>, params: ServiceSearchParams) -> Result<HandlerOutput> {
+    let page = params.page;
+    let scope = SearchScope::new(&params.search.namespace_id, params.search.uncreated);
     let visible = call.visibility_filter(Kind::Naming, scope.namespace.as_ref())?;
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
     let wanted = ServiceFilter {
-        name: trimmed_param(params, "name"),
-        group: trimmed_param(params, "groupName"),
-        instance: trimmed_param(params, "instance"),
-        with_instances: params.get("withInstances") == Some("true"),
+        name: params.search.name.trim().to_owned(),
+        group: params.group_name.trim().to_owned(),
+        instance: params.instance.trim().to_owned(),
+        with_instances: params.with_instances == "true",
         ignores_case: true,
     };
     call.reply_with_list(move |services, list| {
@@ -237,7 +280,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
 /// A page of services, with totals over all matches.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "ServiceSearch")]
-pub(super) struct SummaryJson<Found> {
+struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
     /// Number of services with problems; they are listed first.
@@ -252,7 +295,7 @@ pub(super) struct SummaryJson<Found> {
 /// A service in search results.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct FoundServiceJson {
+struct FoundServiceJson {
     #[serde(flatten)]
     key: ServiceKeyJson,
     clusters: usize,
@@ -281,17 +324,15 @@ fn service_hit_json(services: &Services, listed: &ListedService) -> FoundService
     }
 }
 
-/// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
-/// instances that were taken offline; the address is then optional.
-fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
-    let address = trimmed_param(&call.params, "address");
-    let only_out = call.params.flag("out")?.unwrap_or(false);
+fn search_instances(call: Call<'_>, params: InstanceSearchParams) -> Result<HandlerOutput> {
+    let address = params.address.trim().to_owned();
+    let only_out = params.out;
     if address.is_empty() && !only_out {
         return Err(Error::missing_parameter("address"));
     }
-    let is_exact = call.params.flag("exact")?.unwrap_or(false);
+    let is_exact = params.exact;
     let visible = call.visibility_filter(Kind::Naming, None)?;
-    let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_unrestricted();
+    let is_partial = params.warn && !visible.is_unrestricted();
     let listing = call.reply_with_list(move |services, list| {
         let machines = if is_exact {
             HostFilter::exact(&address)

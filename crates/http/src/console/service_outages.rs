@@ -1,25 +1,39 @@
 //! Services that have lost their last instance without a deregistration, as the console shows them.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 
+use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::api::services::{ServiceOutageJson, UnavailableServiceJson};
-use domain::model::address;
+use domain::model::{ServiceKey, address};
 use engine::error::Result;
 use rnacos_service::naming::lost_services::{
     EmptyServices, OutageResolution, ServiceOutage, UnavailableService,
 };
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/services/lost" Console NamingList  Nothing V3 list_service_outages;
-    Delete "/v3/console/rnacos/services/lost" Console NamingWrite Nothing V3 dismiss_outage_alert;
-    Delete "/v3/console/rnacos/services/kept" Console OperatorWrite Nothing V3 drop_retained_instances;
-};
+extension_routes! {
+    /// Lists services that have lost their last instance without a deregistration.
+    Get "/v3/console/rnacos/services/lost" Console NamingList Nothing V3
+        listLostServices: list_service_outages(OutageListParams) -> Vec<ServiceOutageJson>;
+
+    /// Dismisses the alert for a service that has lost all its instances.
+    Delete "/v3/console/rnacos/services/lost" Console NamingWrite Nothing V3
+        dismissLostService: async dismiss_outage_alert(ServiceKey) -> String;
+
+    /// Removes the instances that stayed registered after the proxy in front of their clients failed, and
+    /// returns their number.
+    Delete "/v3/console/rnacos/services/kept" Console OperatorWrite Nothing V3
+        dropRetainedInstances: async drop_retained_instances() -> usize;
+}
+
+parameters! {
+    struct OutageListParams {
+        /// Start of the time range, as Unix time in milliseconds.
+        Optional from_ms "fromMs": Option<i64>,
+    }
+}
 
 /// A page of services, plus the services that most recently lost all their instances.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
@@ -71,9 +85,8 @@ fn unavailable_service_json(lost: &UnavailableService, configs: &VisibilityFilte
     }
 }
 
-/// Lists the periods since `fromMs` in which a service had lost all instances, including those that have ended.
-fn list_service_outages(call: Call<'_>) -> Result<HandlerOutput> {
-    let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
+fn list_service_outages(call: Call<'_>, params: OutageListParams) -> Result<HandlerOutput> {
+    let from_ms = params.from_ms.unwrap_or(0);
     let visible = call.visibility_filter(Kind::Naming, None)?;
     let all = call
         .services
@@ -97,20 +110,15 @@ fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> Serv
     }
 }
 
-/// Dismisses the alert for a service that has lost all its instances.
-fn dismiss_outage_alert(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_key()?;
-    let services = Arc::clone(call.services);
-    let dismissed = async move {
-        services.naming.subscribers.dismiss_service_outage(&service).await;
-        Ok(())
-    };
-    call.await_and_reply_success(dismissed, "ok")
+async fn dismiss_outage_alert(Context { services, .. }: Context, service: ServiceKey) -> Result<String> {
+    services.naming.subscribers.dismiss_service_outage(&service).await;
+    Ok("ok".to_owned())
 }
 
-/// Removes the instances that stayed registered after the proxy in front of their clients failed, and returns
-/// their number.
-fn drop_retained_instances(call: Call<'_>) -> Result<HandlerOutput> {
-    let proxied = Arc::clone(&call.services.naming.proxied);
-    call.reply_async(async move { Ok(proxied.drop_retained_instances_cluster_wide().await) })
+async fn drop_retained_instances(Context { services, .. }: Context) -> Result<usize> {
+    Ok(services
+        .naming
+        .proxied
+        .drop_retained_instances_cluster_wide()
+        .await)
 }

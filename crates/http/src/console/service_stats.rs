@@ -2,25 +2,32 @@
 
 use std::sync::Arc;
 
+use crate::extension_routes::{extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use domain::access::{Action, Resource};
+use domain::api::parameters::JsonText;
 use domain::model::{NamespaceId, ServiceKey};
 use engine::error::{Error, Result};
-use rnacos_service::naming::service_stats::SERVICES_MAX;
+use rnacos_service::naming::service_stats::{SERVICES_MAX, ServiceStats};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/notes" Console Checked Registry V3 service_stats;
-};
+extension_routes! {
+    /// Returns each given service's subscriber count and the time at which it started failing.
+    Get "/v3/console/rnacos/services/notes" Console Checked Registry V3
+        getServiceStats: service_stats(ServiceStatsParams) -> Vec<ServiceStats>;
+}
 
-/// Returns the subscriber count and failure start time of each given service. `services` is a JSON list of
-/// namespace, group and name.
-fn service_stats(call: Call<'_>) -> Result<HandlerOutput> {
-    let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
-        .map_err(|error| {
-            Error::Invalid(format!("services must be a JSON array of service names: {error}"))
-        })?;
+parameters! {
+    struct ServiceStatsParams {
+        /// The services to query, as a JSON array of `[namespace, group, name]` arrays.
+        Required services "services": JsonText<Vec<[String; 3]>>,
+    }
+}
+
+fn service_stats(call: Call<'_>, params: ServiceStatsParams) -> Result<HandlerOutput> {
+    let named: Vec<(String, String, String)> = serde_json::from_str(&params.services).map_err(|error| {
+        Error::Invalid(format!("services must be a JSON array of service names: {error}"))
+    })?;
     if named.len() > SERVICES_MAX {
         return Err(Error::Invalid(format!(
             "at most {SERVICES_MAX} services can be queried per request, got {}",

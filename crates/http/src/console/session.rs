@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use crate::extension_routes::{extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
 use crate::{cookie, guard};
 use engine::error::Result;
 use rnacos_service::access::effective_permissions::{PermissionRule, describe_identity};
@@ -13,16 +14,27 @@ use rnacos_service::access::sso::LoginMethods;
 use rnacos_service::access::user_list::NoRoleNotice;
 use rnacos_service::access::{AccessRequirement, ApiArea, Credentials, Identity};
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/session" Console Open Nothing V3 get_session [BeforeLogin];
-    Delete "/v3/console/rnacos/session" Console Open Nothing V3 logout [BeforeLogin];
-};
+extension_routes! {
+    /// Returns the user of the session cookie, and whether a login is required.
+    Get "/v3/console/rnacos/session" Console Open Nothing V3 [BeforeLogin]
+        getSession: get_session(SessionParams) -> SessionJson<'_>;
+
+    /// Ends the session that the cookie identifies.
+    Delete "/v3/console/rnacos/session" Console Open Nothing V3 [BeforeLogin]
+        endSession: logout() -> bool;
+}
+
+parameters! {
+    struct SessionParams {
+        /// Renews the session if half of its lifetime has passed.
+        Optional active "active": bool,
+    }
+}
 
 /// The current user, and the server information that the console needs before login.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SessionJson<'a> {
+struct SessionJson<'a> {
     /// Name of the logged-in user; null without a session.
     user: Option<String>,
     is_administrator: bool,
@@ -51,13 +63,10 @@ pub(super) struct SessionJson<'a> {
     cluster_colour: Option<&'a str>,
 }
 
-/// The console user with their permissions, and whether a login or a first administrator is required. With
-/// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
-fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_session(call: Call<'_>, params: SessionParams) -> Result<HandlerOutput> {
     let token = cookie::session_token(call.services, call.request).map(str::to_owned);
     let services = Arc::clone(call.services);
     let from = guard::trusted_client_ip(call.request);
-    let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         // A node that has just started must first load its users from the Raft log. Without a quorum, it responds from
@@ -103,7 +112,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
         };
         let mut reply = dialect.reply(session);
         let renewed = token
-            .filter(|_| is_used)
+            .filter(|_| params.active)
             .and_then(|token| access.renew_token(&token));
         if let Some((token, lifetime_s)) = renewed {
             cookie::set_session_cookie(&services, &token, lifetime_s, reply.headers_mut());

@@ -11,7 +11,9 @@ use http::header::{
 };
 use http::{HeaderMap, StatusCode};
 
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
+use crate::openapi::Response;
 use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
@@ -21,9 +23,17 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/"                    Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
     Get "/index.html"          Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
     Get "/assets/{key}"        Classic Open Nothing Plain serve_asset [BeforeLogin, ConsolePort];
-    Get "/rnacos"              Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
-    Get "/rnacos/assets/{key}" Classic Open Nothing Plain serve_asset [BeforeLogin, ConsolePort];
 };
+
+extension_routes! {
+    /// Returns the web console page, at the r-nacos-compatible path.
+    Get "/rnacos" Classic Open Nothing Plain [BeforeLogin, ConsolePort]
+        getConsolePage: serve_index() => Response::Media("text/html");
+
+    /// Returns a static asset of the web console, at the r-nacos-compatible path.
+    Get "/rnacos/assets/{key}" Classic Open Nothing Plain [BeforeLogin, ConsolePort]
+        getConsoleAsset: serve_asset() => Response::Media("*/*");
+}
 
 /// Content security policy: the page may only run its own scripts and contact its own server, and other sites cannot
 /// embed it in a frame.

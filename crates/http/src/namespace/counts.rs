@@ -1,20 +1,21 @@
 //! The number of stored items of each kind in a namespace. Commands that copy a namespace use it to report what they
 //! skip.
 
+use std::collections::BTreeMap;
+
+use crate::extension_routes::extension_routes;
 use crate::handler_output::HandlerOutput;
-use crate::request_names;
-use crate::routes::{Call, Route, route_table};
+use crate::routes::Call;
+use domain::kinds::StoredKind;
 use domain::model::NamespaceId;
 use engine::error::Result;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/namespaces/holdings" Console NamespaceRead Log V3 get;
-};
+extension_routes! {
+    /// Counts the stored items of each kind in a namespace.
+    Get "/v3/console/rnacos/namespaces/holdings" Console NamespaceRead Log V3
+        countNamespaceItems: get(NamespaceId) -> BTreeMap<StoredKind, usize>;
+}
 
-fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = request_names::raw_config_name(&call.params);
-    name.check_characters()?;
-    let namespace = NamespaceId::from(name.namespace);
+fn get(call: Call<'_>, namespace: NamespaceId) -> Result<HandlerOutput> {
     call.reply_expensive_read(move |services| services.namespaces.resource_counts(&namespace))
 }

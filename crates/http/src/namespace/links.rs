@@ -1,70 +1,76 @@
 //! Routes that set and end the link of a namespace to its parent.
 
-use std::sync::Arc;
-
 use super::v1::check_id;
-use crate::handler_output::HandlerOutput;
-use crate::routes::{Call, Route, route_table};
+use crate::extension_routes::{Context, extension_routes};
+use crate::form::required_text;
+use crate::release_options::with_release_options;
+use domain::api::links::{CreateChildParams, LinkChange, LinkParams, RemoveParentParams, SetParentParams};
 use domain::model::NamespaceId;
 use domain::namespace::Link;
-use engine::error::{Error, Result};
+use engine::error::Result;
 use rnacos_service::namespace::link::NewChild;
 
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put    "/v3/console/rnacos/namespaces/parent"   Console NamespaceWrite Leader V3 set_parent;
-    Delete "/v3/console/rnacos/namespaces/parent"   Console NamespaceWrite Leader V3 remove_parent;
-    Post   "/v3/console/rnacos/namespaces/children" Console NamespaceWrite Leader V3 create_child;
-};
+extension_routes! {
+    /// Sets the parent of a namespace. Returns what its applications gain or lose.
+    Put "/v3/console/rnacos/namespaces/parent" Console NamespaceWrite Leader V3
+        setNamespaceParent: async set_parent(SetParentParams) -> LinkChange;
 
-fn set_parent(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = required_namespace(&call, "namespaceId")?;
-    let link = parse_link(&call)?;
-    let caller = call.caller_with_release_options()?;
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { services.change_link(&caller, &id, Some(link)).await })
+    /// Ends the link of a namespace to its parent. Returns what its applications lose.
+    Delete "/v3/console/rnacos/namespaces/parent" Console NamespaceWrite Leader V3
+        removeNamespaceParent: async remove_parent(RemoveParentParams) -> LinkChange;
+
+    /// Creates a namespace with a parent.
+    Post "/v3/console/rnacos/namespaces/children" Console NamespaceWrite Leader V3
+        createChildNamespace: async create_child(CreateChildParams) -> LinkChange;
 }
 
-fn remove_parent(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = required_namespace(&call, "namespaceId")?;
-    let copies_configs = call.params.flag("copy")?.unwrap_or(false);
-    let caller = call.caller_with_release_options()?;
-    let services = Arc::clone(call.services);
-    call.reply_async(async move {
-        if copies_configs {
-            services.end_link_with_copy(&caller, &id).await
-        } else {
-            services.change_link(&caller, &id, None).await
-        }
-    })
+async fn set_parent(Context { services, caller }: Context, params: SetParentParams) -> Result<LinkChange> {
+    let id = required_namespace("namespaceId", &params.link.namespace_id)?;
+    let link = parse_link(&params.link)?;
+    let caller = with_release_options(caller, &params.options);
+    services.change_link(&caller, &id, Some(link)).await
 }
 
-fn create_child(call: Call<'_>) -> Result<HandlerOutput> {
-    let given = |name| call.params.get(name).filter(|text| !text.is_empty());
-    let id = required_namespace(&call, "namespaceId")?;
+async fn remove_parent(
+    Context { services, caller }: Context,
+    params: RemoveParentParams,
+) -> Result<LinkChange> {
+    let id = required_namespace("namespaceId", &params.namespace_id)?;
+    let caller = with_release_options(caller, &params.options);
+    if params.copy {
+        services.end_link_with_copy(&caller, &id).await
+    } else {
+        services.change_link(&caller, &id, None).await
+    }
+}
+
+async fn create_child(
+    Context { services, caller }: Context,
+    params: CreateChildParams,
+) -> Result<LinkChange> {
+    let given = |text: String| Some(text).filter(|text| !text.is_empty());
+    let id = required_namespace("namespaceId", &params.link.namespace_id)?;
     let child = NewChild {
-        name: given("namespaceName").unwrap_or(id.as_public_str()).to_owned(),
-        description: given("namespaceDesc").unwrap_or_default().to_owned(),
-        link: parse_link(&call)?,
-        owner: given("username").map(str::to_owned),
+        name: given(params.namespace_name).unwrap_or_else(|| id.as_public_str().to_owned()),
+        description: params.namespace_desc,
+        link: parse_link(&params.link)?,
+        owner: given(params.username),
         id,
     };
-    let caller = call.caller_with_release_options()?;
-    let services = Arc::clone(call.services);
-    call.reply_async(async move { services.create_child(&caller, child).await })
+    let caller = with_release_options(caller, &params.options);
+    services.create_child(&caller, child).await
 }
 
-fn parse_link(call: &Call<'_>) -> Result<Link> {
+fn parse_link(params: &LinkParams) -> Result<Link> {
     Ok(Link {
-        parent: required_namespace(call, "parent")?,
-        services: call.params.flag("services")?.unwrap_or(false),
+        parent: required_namespace("parent", &params.parent)?,
+        services: params.services,
     })
 }
 
 /// An empty value does not mean `public` here, so that an unset variable in a script cannot share that namespace.
-fn required_namespace(call: &Call<'_>, name: &'static str) -> Result<NamespaceId> {
-    let id = call.params.get(name).filter(|id| !id.trim().is_empty());
-    let id = id.ok_or(Error::missing_parameter(name))?;
+fn required_namespace(name: &'static str, id: &str) -> Result<NamespaceId> {
+    required_text(name, id)?;
     check_id(Some(id))?;
     Ok(NamespaceId::new(id))
 }

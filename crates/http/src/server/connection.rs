@@ -334,7 +334,6 @@ fn call_handler(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return Ok(HandlerOutput::Ready(route.dialect.rejection_reply(status, &text)));
     }
-    let call = crate::openapi::record_parameters(call);
     (route.handler)(call)
 }
 
