@@ -6,7 +6,7 @@ use http::Method;
 use crate::output::{parse_response, text_or_dash, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::services::{CallersJson, DependenciesJson, ServiceOutageJson};
-use domain::model::{NamespaceId, format_date_time};
+use domain::model::{NamespaceId, ServiceKey, format_date_time};
 
 /// Shows the callers of a service, the services that its instances call, and the configs that they read.
 pub(super) async fn show_callers(
@@ -14,16 +14,9 @@ pub(super) async fn show_callers(
     (namespace, group, service): client::ResourceKey<'_>,
     must_exist: bool,
 ) -> CommandResult {
-    let params = [
-        ("namespaceId", namespace),
-        ("groupName", group),
-        ("serviceName", service),
-    ];
+    let key = ServiceKey::new(&NamespaceId::new(namespace), group, service);
     let path = "/v3/console/rnacos/services/neighbours";
-    let found = context
-        .client
-        .request_extension(Method::GET, path, &params)
-        .await?;
+    let found = context.client.request_typed(Method::GET, path, &key).await?;
     let dependencies: DependenciesJson = parse_response(&found)?;
     let mut rows = Vec::from_iter(dependencies.callers.into_iter().map(caller_row));
     let mut namespaces = vec![None; rows.len()];

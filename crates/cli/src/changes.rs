@@ -8,7 +8,10 @@ use crate::arguments::ChangesCommand;
 use crate::output::{format_count, parse_response, text_or_dash, warn};
 use crate::{CommandResult, Context, Output, approval_column};
 use client::Reason;
-use domain::api::audit::{ActivityPage, AuditLogRow, AuditPage};
+use domain::api::audit::{
+    ActivityFilterParams, ActivityPage, ActivitySearchParams, AuditFilterParams, AuditLogRow, AuditPage,
+    CursorParams,
+};
 use domain::kinds::{Action, AuditNote, AuditSubject};
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
@@ -26,22 +29,32 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         .check_namespaces(namespace.as_slice())
         .await?;
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
-    let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
+    let from_ms = clock::wall_ms().saturating_sub(since_ms);
     let mut items = Vec::new();
-    let mut cursor = String::new();
+    let mut below = None;
     // Only the activity feed can filter by namespace.
     let mut path = namespace.map_or(AUDIT_API_PATH, |_| ACTIVITY_API_PATH);
     let namespace = namespace.map(|id| NamespaceId::new(id).as_public_str().to_owned());
     loop {
-        let params = [
-            ("fromMs", from_ms.as_str()),
-            ("target", command.of.as_str()),
-            ("user", command.by.as_str()),
-            ("pageSize", "1000"),
-            ("below", &cursor),
-            ("namespaceId", namespace.as_deref().unwrap_or_default()),
-        ];
-        let response = match context.client.request_extension(Method::GET, path, &params).await {
+        let audit = AuditFilterParams {
+            from_ms: Some(from_ms),
+            target: command.of.clone(),
+            user: command.by.clone(),
+            ..AuditFilterParams::default()
+        };
+        // The route of the audit log ignores the additional filters of the activity feed.
+        let params = ActivitySearchParams {
+            filter: ActivityFilterParams {
+                audit,
+                namespace_id: namespace.clone().unwrap_or_default(),
+                ..ActivityFilterParams::default()
+            },
+            cursor: CursorParams {
+                below,
+                page_size: Some(1_000),
+            },
+        };
+        let response = match context.client.request_typed(Method::GET, path, &params).await {
             Err(error) if path == AUDIT_API_PATH && error.reason() == Some(Reason::PermissionDenied) => {
                 path = ACTIVITY_API_PATH;
                 warn("you are not an administrator, so only changes within your permissions are shown");
@@ -61,7 +74,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         // A page may contain fewer rows than requested, so more pages are read until the maximum number of rows is
         // reached.
         match next {
-            Some(next) if items.len() <= command.limit => cursor = next.to_string(),
+            Some(next) if items.len() <= command.limit => below = Some(next),
             _ => break,
         }
     }

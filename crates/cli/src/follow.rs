@@ -12,7 +12,9 @@ use self::status::{HEALTHY_INSTANCES_NOTE, describe_held_deletions, has_held_rem
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::sync::{FinishSyncResultJson, Preview, SyncStatus};
+use domain::api::sync::{
+    FinishSyncParams, FinishSyncResultJson, Preview, SyncActionParams, SyncParams, SyncStatus,
+};
 use domain::follow::normalize_registry_address;
 use domain::model::without_credentials;
 use engine::settings::Settings;
@@ -37,17 +39,17 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            let same_as = without_credentials(same_as.as_deref().unwrap_or_default());
-            let mut extra_params = vec![
-                ("sameAs", same_as.as_str()),
-                ("decrypt", if *decrypt { "true" } else { "false" }),
-                ("ignoreBase", if *ignore_base { "true" } else { "false" }),
-                ("takeOver", if *take_over { "true" } else { "false" }),
-            ];
-            extra_params.extend(configs.map(|winner| ("configs", winner.as_str())));
-            extra_params.extend(namespaces.as_deref().map(|ids| ("namespaces", ids)));
+            let params = SyncParams {
+                same_as: without_credentials(same_as.as_deref().unwrap_or_default()),
+                decrypt: *decrypt,
+                ignore_base: *ignore_base,
+                take_over: *take_over,
+                configs: configs.map_or("", |winner| winner.as_str()).to_owned(),
+                namespaces: namespaces.clone(),
+                ..SyncParams::default()
+            };
             context.client.set_response_timeout(COMPARISON_TIMEOUT);
-            start_sync(&mut context, remote, &extra_params, *yes).await
+            start_sync(&mut context, remote, params, *yes).await
         }
         FollowCommand::Rnacos {
             remote,
@@ -55,8 +57,12 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            let extra_params = [("namespaces", namespaces.as_str()), ("readOnly", "true")];
-            start_sync(&mut context, remote, &extra_params, true).await
+            let params = SyncParams {
+                namespaces: Some(namespaces.clone()),
+                read_only: true,
+                ..SyncParams::default()
+            };
+            start_sync(&mut context, remote, params, true).await
         }
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::read_only(server, settings)?;
@@ -129,7 +135,7 @@ async fn confirm_deletions(context: &mut Context, yes: bool) -> Result<(), Failu
 async fn start_sync(
     context: &mut Context,
     remote: &RemoteRegistryArgs,
-    extra_params: &[(&str, &str)],
+    mut params: SyncParams,
     yes: bool,
 ) -> CommandResult {
     let registry =
@@ -137,19 +143,16 @@ async fn start_sync(
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
-    let connection_params = [
-        ("url", registry.as_str()),
-        ("remoteUser", &remote.remote_user),
-        ("remotePassword", &remote.remote_password),
-    ];
-    let mut params = [&connection_params[..], extra_params].concat();
+    params.url.clone_from(&registry);
+    params.remote_user.clone_from(&remote.remote_user);
+    params.remote_password.clone_from(&remote.remote_password);
     let plan = context
         .client
-        .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
+        .request_typed(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
         .await?;
     let preview: Preview = parse_response(&plan)?;
     preview.warnings.iter().for_each(warn);
-    let preview_text = preview_text(&preview, &registry, extra_params.contains(&("readOnly", "true")));
+    let preview_text = preview_text(&preview, &registry, params.read_only);
     let json_output = |message: &str| {
         Output::result(json!({"done": null, "message": message, "dryRun": remote.dry_run, "plan": plan}))
     };
@@ -171,12 +174,10 @@ async fn start_sync(
         Some(question) => context.confirm_changes(question, yes)?,
         None => context.confirm_write(&format!("start sync with {registry}"))?,
     }
-    if question.is_some() || yes {
-        params.push(("confirmed", "true"));
-    }
+    params.confirmed = question.is_some() || yes;
     context
         .client
-        .request_extension(Method::POST, SYNC_API_PATH, &params)
+        .request_typed(Method::POST, SYNC_API_PATH, &params)
         .await?;
     let message = format!("started sync with {registry}; check the progress with `rnacos follow status`");
     Ok(if context.json {
@@ -189,10 +190,9 @@ async fn start_sync(
 /// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     context.client.set_response_timeout(COMPARISON_TIMEOUT);
-    let force = if force { "true" } else { "false" };
     let response = context
         .client
-        .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
+        .request_typed(Method::DELETE, SYNC_API_PATH, &FinishSyncParams { force })
         .await?;
     let FinishSyncResultJson {
         done: _,
@@ -228,9 +228,12 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
 }
 
 async fn send_sync_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
+    let params = SyncActionParams {
+        action: action.to_owned(),
+    };
     context
         .client
-        .request_extension(Method::PUT, SYNC_API_PATH, &[("action", action)])
+        .request_typed(Method::PUT, SYNC_API_PATH, &params)
         .await?;
     Ok(())
 }

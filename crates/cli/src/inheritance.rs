@@ -8,7 +8,7 @@ use crate::output::{parse_response, warn};
 use client::{Client, ClientError, Namespace, ResourceKey};
 use domain::api::links::{ConfigInheritance, InheritedConfig, LinkJson};
 use domain::api::services::InheritedServiceJson;
-use domain::model::NamespaceId;
+use domain::model::{ConfigKey, NamespaceId};
 
 /// The link of a namespace to its parent.
 pub(crate) async fn link_of(client: &mut Client, id: &str) -> Result<Option<LinkJson>, Failure> {
@@ -49,13 +49,9 @@ pub(crate) async fn config_of_ancestor(
     if link_of(client, namespace).await?.is_none() {
         return Ok(None);
     }
-    let params = [
-        ("namespaceId", namespace),
-        ("groupName", group),
-        ("dataId", data_id),
-    ];
+    let key = ConfigKey::new(&NamespaceId::new(namespace), group, data_id);
     let path = "/v3/console/rnacos/configs/inheritance";
-    let response = client.request_extension(Method::GET, path, &params).await?;
+    let response = client.request_typed(Method::GET, path, &key).await?;
     Ok(parse_response::<ConfigInheritance>(&response)?.inherited)
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::Failure;
 use crate::arguments::import::MigrationOptions;
 use client::{Client, ClientError};
+use domain::api::sync::{InventoryParams, SyncBaseParams};
 use domain::follow::{LastSyncedEntry, RegistryId};
 use domain::model::without_credentials;
 use engine::terminal::print_error;
@@ -66,8 +67,13 @@ impl NamedRegistry {
 
     /// Lists the items of the cluster, for a comparison with this registry.
     pub(crate) async fn inventory(&self, own: &mut Client) -> client::Result<Inventory> {
+        let params = InventoryParams {
+            source: self.address.clone(),
+            same_as: self.same_as.clone(),
+            resembles: Some(self.resembles.clone()),
+        };
         parse(
-            own.request_extension(Method::GET, INVENTORY_API_PATH, &self.params())
+            own.request_typed(Method::GET, INVENTORY_API_PATH, &params)
                 .await?,
         )
     }
@@ -79,13 +85,14 @@ impl NamedRegistry {
         opens: bool,
         with_items: bool,
     ) -> client::Result<SelectedBase> {
-        let params = [
-            &self.params()[..],
-            &[("items", if with_items { "true" } else { "false" })],
-        ]
-        .concat();
+        let params = SyncBaseParams {
+            source: self.address.clone(),
+            same_as: self.same_as.clone(),
+            resembles: Some(self.resembles.clone()),
+            items: with_items,
+        };
         let method = if opens { Method::PUT } else { Method::GET };
-        let selected: SelectedBase = parse(own.request_extension(method, REGISTRY_API_PATH, &params).await?)?;
+        let selected: SelectedBase = parse(own.request_typed(method, REGISTRY_API_PATH, &params).await?)?;
         if let Some(notice) = &selected.notice {
             print_error(format!("note: {notice}"));
         }

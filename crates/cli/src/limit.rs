@@ -5,7 +5,8 @@ use http::Method;
 use crate::arguments::limit::{ClientLimitArgs, LimitCommand};
 use crate::output::{parse_response, text_or_dash};
 use crate::{CommandResult, Context, Output};
-use domain::api::clients::{CreatedLimitJson, NumberedLimit};
+use domain::api::clients::{CreateLimitParams, CreatedLimitJson, LimitParams, NumberedLimit};
+use domain::api::parameters::Text;
 use domain::model::format_date_time;
 use engine::settings::Settings;
 
@@ -18,10 +19,10 @@ pub(super) async fn run(command: &LimitCommand, settings: &Settings) -> CommandR
         LimitCommand::Rm { number, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write(&format!("remove limit {number}"))?;
-            let params = [("number", &*number.to_string())];
+            let params = LimitParams { number: *number };
             context
                 .client
-                .request_extension(Method::DELETE, LIMITS_API_PATH, &params)
+                .request_typed(Method::DELETE, LIMITS_API_PATH, &params)
                 .await?;
             Ok(Output::success(context.json, format!("removed limit {number}")))
         }
@@ -65,22 +66,18 @@ async fn list(mut context: Context) -> CommandResult {
 
 async fn add(mut context: Context, limit: &ClientLimitArgs) -> CommandResult {
     context.confirm_write("add a limit")?;
-    let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string());
-    let fields = [
-        ("address", limit.address.clone()),
-        ("user", limit.of_user.clone()),
-        ("requests", figure(limit.requests)),
-        ("writes", figure(limit.writes)),
-        ("connections", figure(limit.connections)),
-        ("seconds", limit.time.map(|time| time.as_secs().to_string())),
-        ("observe", Some(limit.observe.to_string())),
-    ];
-    let given = fields
-        .iter()
-        .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
+    let params = CreateLimitParams {
+        address: limit.address.clone().unwrap_or_default(),
+        user: limit.of_user.clone().unwrap_or_default(),
+        requests: limit.requests.map(Text::new),
+        writes: limit.writes.map(Text::new),
+        connections: limit.connections.map(Text::new),
+        observe: limit.observe,
+        seconds: limit.time.map(|time| Text::new(time.as_secs())),
+    };
     let created = context
         .client
-        .request_extension(Method::POST, LIMITS_API_PATH, &given.collect::<Vec<_>>())
+        .request_typed(Method::POST, LIMITS_API_PATH, &params)
         .await?;
     Ok(if context.json {
         Output::json(&created)

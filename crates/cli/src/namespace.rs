@@ -12,6 +12,9 @@ use crate::config::plan::namespace_exists;
 use crate::error_hints::replace_propose_hint;
 use crate::output::parse_response;
 use crate::{CommandResult, Context, Failure, Output};
+use domain::api::configs::SyntaxRulesParams;
+use domain::api::parameters::Text;
+use domain::model::NamespaceId;
 use domain::syntax;
 use engine::settings::Settings;
 
@@ -190,7 +193,7 @@ const SYNTAX_CHECK_API_PATH: &str = "/v3/console/rnacos/syntax";
 async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     let rules = context
         .client
-        .request_extension(Method::GET, SYNTAX_CHECK_API_PATH, &[("namespaceId", id)])
+        .request_typed(Method::GET, SYNTAX_CHECK_API_PATH, &NamespaceId::new(id))
         .await?;
     if context.json {
         return Ok(Output::json(&rules));
@@ -221,12 +224,14 @@ async fn set_syntax_check(
     });
     let patterns = patterns.collect::<Result<Vec<_>, Failure>>()?;
     context.confirm_write(&format!("set the syntax check mode of namespace {id} to {mode}"))?;
-    let patterns = json!(patterns).to_string();
-    let mut params = vec![("namespaceId", id), ("mode", mode)];
-    params.extend(exceptions.map(|_| ("patterns", patterns.as_str())));
+    let params = SyntaxRulesParams {
+        namespace: NamespaceId::new(id),
+        mode: Text::new(mode),
+        patterns: exceptions.map(|_| Text::new(json!(patterns))).unwrap_or_default(),
+    };
     context
         .client
-        .request_extension(Method::PUT, SYNTAX_CHECK_API_PATH, &params)
+        .request_typed(Method::PUT, SYNTAX_CHECK_API_PATH, &params)
         .await?;
     Ok(Output::success(
         context.json,

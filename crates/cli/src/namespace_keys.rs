@@ -6,7 +6,8 @@ use serde_json::json;
 use crate::config::plan::namespace_exists;
 use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::configs::NamespaceSettingsView;
+use domain::api::configs::{NamespaceSettingsParams, NamespaceSettingsView};
+use domain::api::parameters::Text;
 use domain::api::promotion::check_verbatim_copy;
 use domain::model::NamespaceId;
 
@@ -35,12 +36,15 @@ pub(crate) async fn change(
     }
 
     context.confirm_write(&format!("change the environment-specific keys of namespace {id}"))?;
-    let added = json!(added).to_string();
-    let removed = json!(removed).to_string();
-    let params = [("namespaceId", id), ("allow", &added), ("forbid", &removed)];
+    let params = NamespaceSettingsParams {
+        namespace: NamespaceId::new(id),
+        colour: None,
+        allow: Some(Text::new(json!(added))),
+        forbid: Some(Text::new(json!(removed))),
+    };
     context
         .client
-        .request_extension(Method::PUT, SETTINGS_API_PATH, &params)
+        .request_typed(Method::PUT, SETTINGS_API_PATH, &params)
         .await?;
 
     let keys = fetch_keys(&mut context, id).await?;

@@ -6,7 +6,7 @@ use crate::arguments::access::TokenCommand;
 use crate::output::{parse_response, result_json};
 use crate::{CommandResult, Context, Failure, Output};
 use client::ClientError;
-use domain::api::access::{CreatedApiTokenJson, ListedApiToken};
+use domain::api::access::{CreateTokenParams, CreatedApiTokenJson, ListedApiToken, TokenParams};
 use engine::settings::Settings;
 
 pub(crate) const TOKENS_API_PATH: &str = "/v3/console/rnacos/access/tokens";
@@ -27,13 +27,15 @@ pub(super) async fn run(command: &TokenCommand, settings: &Settings) -> CommandR
 /// Prints nothing but the token to standard output, so that a script can capture it.
 async fn add(mut context: Context, name: &str, role: &str, days: Option<u32>) -> CommandResult {
     context.confirm_write(&format!("create API token {name} with role {role}"))?;
-    let days = days.map(|days| days.to_string());
-    let mut params = vec![("name", name), ("role", role)];
-    params.extend(days.as_deref().map(|days| ("days", days)));
+    let params = CreateTokenParams {
+        name: name.to_owned(),
+        role: role.to_owned(),
+        days,
+    };
 
     let response = match context
         .client
-        .request_extension(Method::POST, TOKENS_API_PATH, &params)
+        .request_typed(Method::POST, TOKENS_API_PATH, &params)
         .await
     {
         // No reason means that the request was sent.
@@ -79,9 +81,12 @@ async fn list(mut context: Context) -> CommandResult {
 
 async fn revoke(mut context: Context, name: &str) -> CommandResult {
     context.confirm_write(&format!("revoke API token {name}"))?;
+    let params = TokenParams {
+        name: name.to_owned(),
+    };
     context
         .client
-        .request_extension(Method::DELETE, TOKENS_API_PATH, &[("name", name)])
+        .request_typed(Method::DELETE, TOKENS_API_PATH, &params)
         .await?;
     Ok(Output::success(context.json, format!("revoked API token {name}")))
 }

@@ -7,7 +7,11 @@ use crate::arguments::server::ConnectionArgs;
 use crate::arguments::webhook::{WebhookCommand, WebhookOptions};
 use crate::output::parse_response;
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::webhooks::{CreatedWebhookJson, HookStatus, ReceiverResponse};
+use domain::api::parameters::{EncodeParameters, Text};
+use domain::api::webhooks::{
+    CreateWebhookParams, CreatedWebhookJson, HookStatus, ReceiverResponse, ResumeWebhookParams,
+    UpdateWebhookParams, WebhookParams, WebhookSettingParams,
+};
 use engine::settings::Settings;
 
 const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
@@ -38,27 +42,30 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             change,
             server,
         } => {
-            let on = on.map(|on| on.to_string());
-            let more = [("url", address.as_deref()), ("on", on.as_deref())];
-            let given = more
-                .into_iter()
-                .filter_map(|(name, value)| Some((name, value?.to_owned())));
             let mut context = check_filter_namespace(open(server)?, change).await?;
             let stored = find_webhook(&mut context, *number).await?;
             let stored_filter = stored.map(|hook| hook.filter).unwrap_or_default();
-            let params = given.chain(request_params(change, &stored_filter)).collect();
-            send_webhook_change(context, Method::PUT, *number, params, "changed").await
+            let params = UpdateWebhookParams {
+                webhook: WebhookParams { number: *number },
+                settings: WebhookSettingParams {
+                    on: *on,
+                    ..settings_params(change, &stored_filter)
+                },
+                url: address.clone(),
+                name: change.name.clone(),
+            };
+            send_webhook_change(context, Method::PUT, *number, &params, "changed").await
         }
         WebhookCommand::Test { number, server } => send_test_message(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
             let mut context = open(server)?;
             context.confirm_write(&format!("resume deliveries to webhook {number}"))?;
-            let params = [("number", &*number.to_string()), ("skip", &skip.to_string())];
+            let params = ResumeWebhookParams {
+                webhook: WebhookParams { number: *number },
+                skip: *skip,
+            };
             let path = format!("{WEBHOOKS_API_PATH}/resume");
-            context
-                .client
-                .request_extension(Method::POST, &path, &params)
-                .await?;
+            context.client.request_typed(Method::POST, &path, &params).await?;
             let hook = find_webhook(&mut context, *number).await?;
             if hook.is_some_and(|hook| !hook.is_on) {
                 return Err(Failure::Failed(format!(
@@ -71,7 +78,8 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             ))
         }
         WebhookCommand::Rm { number, server } => {
-            send_webhook_change(open(server)?, Method::DELETE, *number, Vec::new(), "deleted").await
+            let params = WebhookParams { number: *number };
+            send_webhook_change(open(server)?, Method::DELETE, *number, &params, "deleted").await
         }
     }
 }
@@ -92,9 +100,12 @@ async fn find_webhook(context: &mut Context, number: u32) -> Result<Option<Webho
 }
 
 /// Returns the request parameters for the arguments that were given. The other parts of the filter keep their values.
-fn request_params(change: &WebhookOptions, stored_filter: &Value) -> Vec<(&'static str, String)> {
+fn settings_params(
+    change: &WebhookOptions,
+    stored_filter: &Value,
+) -> WebhookSettingParams<String, String, Value> {
     let WebhookOptions {
-        name,
+        name: _,
         form,
         language,
         secret,
@@ -103,32 +114,23 @@ fn request_params(change: &WebhookOptions, stored_filter: &Value) -> Vec<(&'stat
         of_group,
         of_name,
     } = change;
-    let mut fields: Vec<_> = [
-        ("name", name),
-        ("form", form),
-        ("language", language),
-        ("secret", secret),
-    ]
-    .into_iter()
-    .filter_map(|(field, value)| Some((field, value.clone()?)))
-    .collect();
     let parts = [
         ("kinds", (!kinds.is_empty()).then(|| json!(kinds))),
         ("namespaceId", of_namespace.as_deref().map(Value::from)),
         ("groupName", of_group.as_deref().map(Value::from)),
         ("dataId", of_name.as_deref().map(Value::from)),
     ];
-    if parts.iter().any(|(_, given)| given.is_some()) {
-        let filter = parts
-            .into_iter()
-            .filter_map(|(part, given)| Some((part, given.or_else(|| stored_filter.get(part).cloned())?)));
-        fields.push(("filter", Value::from_iter(filter).to_string()));
+    let changes_filter = parts.iter().any(|(_, given)| given.is_some());
+    let filter = parts
+        .into_iter()
+        .filter_map(|(part, given)| Some((part, given.or_else(|| stored_filter.get(part).cloned())?)));
+    WebhookSettingParams {
+        secret: secret.clone(),
+        form: form.as_deref().map(Text::new),
+        language: language.as_deref().map(Text::new),
+        filter: changes_filter.then(|| Text::new(Value::from_iter(filter))),
+        on: None,
     }
-    fields
-}
-
-fn as_str_pairs<'a>(params: &'a [(&'static str, String)]) -> Vec<(&'a str, &'a str)> {
-    params.iter().map(|(name, value)| (*name, &**value)).collect()
 }
 
 async fn list(mut context: Context) -> CommandResult {
@@ -153,14 +155,14 @@ async fn list(mut context: Context) -> CommandResult {
 
 async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> CommandResult {
     context.confirm_write("add a webhook")?;
-    let params = [
-        vec![("url", url.to_owned())],
-        request_params(change, &Value::Null),
-    ]
-    .concat();
+    let params = CreateWebhookParams {
+        settings: settings_params(change, &Value::Null),
+        url: Some(url.to_owned()),
+        name: change.name.clone(),
+    };
     let created = context
         .client
-        .request_extension(Method::POST, WEBHOOKS_API_PATH, &as_str_pairs(&params))
+        .request_typed(Method::POST, WEBHOOKS_API_PATH, &params)
         .await?;
     if context.json {
         return Ok(Output::json(&created));
@@ -177,7 +179,7 @@ async fn send_webhook_change(
     mut context: Context,
     verb: Method,
     number: u32,
-    mut params: Vec<(&'static str, String)>,
+    params: &dyn EncodeParameters,
     done: &str,
 ) -> CommandResult {
     let action = if verb == Method::DELETE {
@@ -186,20 +188,18 @@ async fn send_webhook_change(
         "change"
     };
     context.confirm_write(&format!("{action} webhook {number}"))?;
-    params.push(("number", number.to_string()));
     context
         .client
-        .request_extension(verb, WEBHOOKS_API_PATH, &as_str_pairs(&params))
+        .request_typed(verb, WEBHOOKS_API_PATH, params)
         .await?;
     Ok(Output::success(context.json, format!("{done} webhook {number}")))
 }
 
 async fn send_test_message(mut context: Context, number: u32) -> CommandResult {
-    let number = number.to_string();
     let path = format!("{WEBHOOKS_API_PATH}/test");
     let response = context
         .client
-        .request_extension(Method::POST, &path, &[("number", &number)])
+        .request_typed(Method::POST, &path, &WebhookParams { number })
         .await?;
     let ReceiverResponse {
         is_accepted, error, ..

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::configs::v3_config_params;
 use super::releases::{parse_response, release_request_body, release_route_path};
 use super::{Client, ReleaseOptions, ResourceKey, Result};
-use domain::api::releases::{self, GrayBase, GrayStepResult};
+use domain::api::releases::{self, GrayBase, GrayReleaseListParams, GrayStepResult};
 use domain::model::gray_step::GrayStep;
 
 /// An item in the list of gray releases, as `--json` prints it.
@@ -85,9 +85,12 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn running_gray_releases(&mut self, namespace: &str) -> Result<Vec<RunningGrayRelease>> {
-        let params = [("namespaceId", namespace), ("withListeners", "true")];
+        let params = GrayReleaseListParams {
+            with_listeners: true,
+            namespace_id: namespace.to_owned(),
+        };
         let response = self
-            .request_extension(Method::GET, "/v3/admin/rnacos/gray", &params)
+            .request_typed(Method::GET, "/v3/admin/rnacos/gray", &params)
             .await?;
         let found: Vec<releases::RunningGrayRelease> = parse_response(response)?;
         Ok(found.into_iter().map(RunningGrayRelease::from).collect())

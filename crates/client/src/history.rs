@@ -13,8 +13,11 @@ use super::releases::parse_response;
 use super::{
     Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
 };
+use domain::api::parameters::Text;
+use domain::api::releases::RollbackParams;
 use domain::config::ApprovalView;
 use domain::config::rollback::{RollbackPlan, initial_version_number};
+use domain::model::{ConfigKey, NamespaceId};
 
 /// Number of rows per page.
 const HISTORY_PAGE_SIZE: usize = 100;
@@ -53,9 +56,13 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn plan_rollback(&mut self, key: ResourceKey<'_>) -> Result<Option<RollbackPlan>> {
         let path = "/v3/admin/rnacos/releases/rollback";
-        let params = v3_config_params(key);
+        let (namespace, group, data_id) = key;
+        let params = RollbackParams {
+            key: ConfigKey::new(&NamespaceId::new(namespace), group, data_id),
+            changed_at_ms: Text::default(),
+        };
         let plan = self
-            .request_extension_if_supported(Method::GET, path, &params)
+            .request_typed_if_supported(Method::GET, path, &params)
             .await?;
         plan.map(parse_response).transpose()
     }

@@ -41,6 +41,7 @@ mod watch_connection;
 
 use ::http::{HeaderMap, Method};
 use bytes::Bytes;
+use domain::api::parameters::EncodeParameters;
 use domain::model::REASON_HEADER;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -442,6 +443,32 @@ impl Client {
     ) -> Result<Value> {
         let response = self.request_extension_if_supported(verb, path, params).await?;
         response.ok_or_else(unsupported_error)
+    }
+
+    /// Like [`Client::request_extension`], with the parameter struct that the route declares.
+    ///
+    /// # Errors
+    /// As [`Client::request_extension`].
+    pub async fn request_typed(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &dyn EncodeParameters,
+    ) -> Result<Value> {
+        let response = self.request_typed_if_supported(verb, path, params).await?;
+        response.ok_or_else(unsupported_error)
+    }
+
+    /// Like [`Client::request_typed`]; `None` if the server does not support the request.
+    async fn request_typed_if_supported(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &dyn EncodeParameters,
+    ) -> Result<Option<Value>> {
+        let pairs = params.to_pairs();
+        let pairs = Vec::from_iter(pairs.iter().map(|(name, value)| (*name, value.as_str())));
+        self.request_extension_if_supported(verb, path, &pairs).await
     }
 
     /// Sends a change, and returns the reason that the server gives for a success without an effect.

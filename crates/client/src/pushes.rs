@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::releases::{invalid_response, parse_response, release_route_path};
 use super::{Client, ConfigChange, ReleaseOptions, Result};
+use domain::api::configs::RevisionListParams;
 use domain::api::releases::ReleaseResult;
 use domain::config::push::{AdoptionRequest, ConflictRequest, PushConflict, RevisionList, SeenVersion};
 
@@ -16,8 +17,12 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn config_revisions(&mut self, namespace: &str) -> Result<Option<RevisionList>> {
         let path = "/v3/admin/rnacos/pushes/revisions";
+        let params = RevisionListParams {
+            namespace_id: Some(namespace.to_owned()),
+            ..RevisionListParams::default()
+        };
         let list = self
-            .request_extension_if_supported(Method::GET, path, &[("namespaceId", namespace)])
+            .request_typed_if_supported(Method::GET, path, &params)
             .await?;
         list.map(parse_response).transpose()
     }

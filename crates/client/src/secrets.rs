@@ -5,10 +5,13 @@ use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use serde_json::json;
 
-use super::configs::v3_config_params;
 use super::releases::parse_response;
 use super::{Attributes, Client, ClientError, ReleaseOptions, ResourceKey, Result};
+use domain::api::parameters::EncodeParameters as _;
 use domain::api::releases::SecretRelease;
+use domain::api::secrets::{
+    DeleteSecretParams, ResolvedConfigParams, SecretListParams, SecretOptions, SecretParams,
+};
 use domain::secret::listing::SecretList;
 
 const ADMIN_ROUTE: &str = "/v3/admin/rnacos/secrets";
@@ -21,10 +24,10 @@ impl Client {
     /// # Errors
     /// The server does not support secrets, rejects the request or does not respond.
     pub async fn list_secrets(&mut self, namespace: &str) -> Result<SecretList> {
-        parse_response(
-            self.request_extension(Method::GET, ADMIN_ROUTE, &[("namespaceId", namespace)])
-                .await?,
-        )
+        let params = SecretListParams {
+            namespace_id: namespace.to_owned(),
+        };
+        parse_response(self.request_typed(Method::GET, ADMIN_ROUTE, &params).await?)
     }
 
     /// Stores a new version of a secret, and releases it to the configs that use the secret.
@@ -39,7 +42,7 @@ impl Client {
         options: &ReleaseOptions,
     ) -> Result<SecretRelease> {
         let body = json!({"namespaceId": namespace, "name": name, "value": value}).to_string();
-        let params = options.params(reason);
+        let params = secret_options(options, reason).to_pairs();
         let params: Vec<_> = params
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
@@ -62,10 +65,11 @@ impl Client {
         reason: &str,
         options: &ReleaseOptions,
     ) -> Result<()> {
-        let options = options.params(reason);
-        let mut params = vec![("namespaceId", namespace), ("name", name)];
-        params.extend(options.iter().map(|(name, value)| (*name, value.as_str())));
-        self.request_extension(Method::DELETE, ADMIN_ROUTE, &params)
+        let params = DeleteSecretParams {
+            secret: secret_params(namespace, name),
+            options: secret_options(options, reason),
+        };
+        self.request_typed(Method::DELETE, ADMIN_ROUTE, &params)
             .await
             .map(drop)
     }
@@ -75,9 +79,9 @@ impl Client {
     /// # Errors
     /// Same as [`Client::list_secrets`].
     pub async fn fetch_encrypted_secret(&mut self, (namespace, name): (&str, &str)) -> Result<Vec<u8>> {
-        let params = [("namespaceId", namespace), ("name", name)];
+        let params = secret_params(namespace, name);
         let row: String = parse_response(
-            self.request_extension(Method::GET, "/v3/admin/rnacos/secrets/ciphertext", &params)
+            self.request_typed(Method::GET, "/v3/admin/rnacos/secrets/ciphertext", &params)
                 .await?,
         )?;
         STANDARD.decode(row).map_err(|error| {
@@ -90,9 +94,15 @@ impl Client {
     /// # Errors
     /// Same as [`Client::list_secrets`].
     pub async fn export_resolved_content(&mut self, key: ResourceKey<'_>, gray_name: &str) -> Result<String> {
-        let params = [v3_config_params(key), vec![("grayName", gray_name)]].concat();
+        let (namespace, group, data_id) = key;
+        let params = ResolvedConfigParams {
+            namespace_id: namespace.to_owned(),
+            group_name: Some(group.to_owned()),
+            data_id: Some(data_id.to_owned()),
+            gray_name: gray_name.to_owned(),
+        };
         parse_response(
-            self.request_extension(Method::POST, "/v3/admin/rnacos/secrets/export", &params)
+            self.request_typed(Method::POST, "/v3/admin/rnacos/secrets/export", &params)
                 .await?,
         )
     }
@@ -135,5 +145,24 @@ impl Client {
             // A server that denies permission to list secrets still supports them.
             _ => Ok(true),
         }
+    }
+}
+
+fn secret_params(namespace: &str, name: &str) -> SecretParams {
+    SecretParams {
+        namespace_id: namespace.to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+fn secret_options(options: &ReleaseOptions, reason: &str) -> SecretOptions {
+    SecretOptions {
+        dry_run: options.is_dry_run,
+        propose: options.is_proposed,
+        at_ms: options.at_ms,
+        reason: reason.to_owned(),
+        emergency_reason: options.emergency.clone(),
+        part_of: options.part_of,
+        force: options.is_forced,
     }
 }

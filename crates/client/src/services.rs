@@ -11,7 +11,10 @@ use serde_json::Value;
 use self::heartbeats::Heartbeats;
 use super::releases::{invalid_response, parse_response};
 use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
-use domain::api::services::{FoundInstanceJson, UpdatedInstancesJson};
+use domain::api::parameters::Text;
+use domain::api::services::{
+    EnableInstancesParams, FoundInstanceJson, InstanceSearchParams, UpdatedInstancesJson,
+};
 use domain::model::{address, wildcard};
 
 /// Maximum number of instances changed with one request.
@@ -371,12 +374,14 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn instances_at_address(&mut self, address: &str) -> Result<Vec<ServiceInstance>> {
+        let params = InstanceSearchParams {
+            address: address.to_owned(),
+            exact: true,
+            warn: true,
+            ..InstanceSearchParams::default()
+        };
         let found = self
-            .request_extension(
-                Method::GET,
-                "/v3/console/rnacos/machines",
-                &[("address", address), ("exact", "true"), ("warn", "true")],
-            )
+            .request_typed(Method::GET, "/v3/console/rnacos/machines", &params)
             .await?;
         let rows: Vec<Value> = parse_response(found)?;
         rows.iter().map(parse_service_instance).collect()
@@ -393,17 +398,15 @@ impl Client {
         time: Option<Duration>,
     ) -> Result<UpdatedInstancesJson> {
         let mut updated = UpdatedInstancesJson::default();
-        let seconds = time.map(|time| time.as_secs().to_string());
         for part in chosen.chunks(INSTANCES_PER_REQUEST) {
             let rows: Vec<_> = part.iter().map(|one| &one.row).collect();
-            let rows = serde_json::json!(rows).to_string();
-            let mut params = vec![
-                ("instances", rows.as_str()),
-                ("enabled", if is_enabled { "true" } else { "false" }),
-            ];
-            params.extend(seconds.as_deref().map(|seconds| ("seconds", seconds)));
+            let params = EnableInstancesParams::<Value> {
+                enabled: is_enabled,
+                instances: Text::new(serde_json::json!(rows)),
+                seconds: time.map(|time| Text::new(time.as_secs())).unwrap_or_default(),
+            };
             let done = self
-                .request_extension(Method::PUT, "/v3/console/rnacos/instances", &params)
+                .request_typed(Method::PUT, "/v3/console/rnacos/instances", &params)
                 .await?;
             let done: UpdatedInstancesJson = parse_response(done)?;
             updated.count += done.count;

@@ -7,6 +7,7 @@ use http::Method;
 use crate::item::SkippedItem;
 use client::{Client, ClientError, Result};
 use domain::kinds::{CopyOperation, StoredKind};
+use domain::model::NamespaceId;
 
 /// The rnacos route that counts the contents of a namespace.
 const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
@@ -59,7 +60,7 @@ pub async fn namespace_counts(
     namespace: &str,
 ) -> Result<Option<BTreeMap<String, usize>>> {
     match source
-        .request_extension(Method::GET, NAMESPACE_COUNTS_ROUTE, &[("namespaceId", namespace)])
+        .request_typed(Method::GET, NAMESPACE_COUNTS_ROUTE, &NamespaceId::new(namespace))
         .await
     {
         Ok(counts) => Ok(serde_json::from_value(counts).ok()),

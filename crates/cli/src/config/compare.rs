@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::output::parse_response;
 use crate::{CommandResult, Context, Output};
-use domain::api::configs::{EnvironmentRowJson, EnvironmentsJson};
+use domain::api::configs::{CompareParams, EnvironmentRowJson, EnvironmentsJson, ExcludeAiParams};
+use domain::model::PageRequest;
 
 /// Number of configs requested per page.
 const PAGE_SIZE: usize = 1_000;
@@ -43,19 +44,21 @@ pub(super) async fn list(
             continue;
         }
         for page in 1.. {
-            let page = page.to_string();
-            let size = PAGE_SIZE.to_string();
-            let params = [
-                ("namespaces", namespaces.join(",")),
-                ("name", name.to_owned()),
-                ("state", (*state).to_owned()),
-                ("pageNo", page),
-                ("pageSize", size),
-            ];
-            let params = params.each_ref().map(|(name, value)| (*name, value.as_str()));
+            let params = CompareParams {
+                ai: ExcludeAiParams::default(),
+                page: PageRequest {
+                    number: page,
+                    size: PAGE_SIZE,
+                },
+                namespaces: namespaces.to_vec(),
+                name: name.to_owned(),
+                state: (*state).to_owned(),
+                overlapping: false,
+                with_text: false,
+            };
             let response = context
                 .client
-                .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
+                .request_typed(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
             let comparison: EnvironmentsJson<'_, ConfigPage> = parse_response(&response)?;
             inherited_count = comparison.inherited;

@@ -16,7 +16,8 @@ use crate::output::{parse_response, warn};
 use crate::release_report::release_output;
 use crate::{CommandResult, Context, Failure, Output};
 use client::ReleaseResult;
-use domain::api::proposals::ListedProposal;
+use domain::api::parameters::Text;
+use domain::api::proposals::{ListedProposal, ProposalActionParams, ProposalListParams, ProposalParams};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use domain::proposal::{Proposal, ProposalStatus};
 
@@ -39,10 +40,9 @@ async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure>
 async fn fetch_review_json(context: &mut Context, id: u64) -> Result<Value, Failure> {
     let (proposal, proposal_json) = fetch_proposal(context, id).await?;
     let path = format!("{PROPOSALS_API_PATH}/texts");
-    let id_param = id.to_string();
     let contents = context
         .client
-        .request_extension(Method::GET, &path, &[("id", &id_param)])
+        .request_typed(Method::GET, &path, &ProposalParams { id })
         .await?;
     let (current, _) = fetch_proposal(context, id).await?;
     if current.shown.proposal.revision != proposal.shown.proposal.revision {
@@ -116,10 +116,10 @@ fn concurrent_change_error(id: u64) -> Failure {
 
 /// Fetches a proposal. Returns it both parsed and as JSON, which `--json` prints unchanged.
 async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(ListedProposal, Value), Failure> {
-    let id_param = id.to_string();
+    let params = ProposalListParams { id: Text::new(id) };
     let response = context
         .client
-        .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &id_param)])
+        .request_typed(Method::GET, PROPOSALS_API_PATH, &params)
         .await?;
     let json = parse_response::<Vec<Value>>(&response)?.pop();
     let json = json.ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))?;
@@ -207,13 +207,7 @@ pub(super) async fn list(mut context: Context, namespace: Option<&str>) -> Comma
 /// Approves a proposal if it is still at the revision that the user reviewed.
 pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> CommandResult {
     confirm_if_protected(&mut context, "approve", id, revision).await?;
-    send_proposal_action(
-        &mut context,
-        "approve",
-        id,
-        &[("revision", &revision.to_string())],
-    )
-    .await?;
+    send_proposal_action(&mut context, "approve", id, Some(revision), "").await?;
     Ok(Output::success(context.json, format!("approved proposal {id}")))
 }
 
@@ -242,13 +236,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
         wait = Some(ReleaseWait::prepare(&mut context, &changes, seconds).await?);
     }
 
-    send_proposal_action(
-        &mut context,
-        "publish",
-        id,
-        &[("revision", &revision.to_string())],
-    )
-    .await?;
+    send_proposal_action(&mut context, "publish", id, Some(revision), "").await?;
     let output = published_output(&mut context, id).await;
     Ok(match wait {
         Some(wait) => wait.finish(&mut context, output).await,
@@ -309,13 +297,13 @@ async fn confirm_if_protected(
 
 pub(super) async fn reject(mut context: Context, id: u64, reason: &str) -> CommandResult {
     context.confirm_write(&format!("reject proposal {id}"))?;
-    send_proposal_action(&mut context, "reject", id, &[("text", reason)]).await?;
+    send_proposal_action(&mut context, "reject", id, None, reason).await?;
     Ok(Output::success(context.json, format!("rejected proposal {id}")))
 }
 
 pub(super) async fn withdraw(mut context: Context, id: u64) -> CommandResult {
     context.confirm_write(&format!("withdraw proposal {id}"))?;
-    send_proposal_action(&mut context, "withdraw", id, &[]).await?;
+    send_proposal_action(&mut context, "withdraw", id, None, "").await?;
     Ok(Output::success(context.json, format!("withdrew proposal {id}")))
 }
 
@@ -323,13 +311,19 @@ async fn send_proposal_action(
     context: &mut Context,
     action: &str,
     id: u64,
-    extra_params: &[(&str, &str)],
+    revision: Option<u64>,
+    text: &str,
 ) -> Result<(), Failure> {
-    let id = id.to_string();
-    let params = [&[("id", &*id), ("action", action)], extra_params].concat();
+    let params = ProposalActionParams {
+        id,
+        action: action.to_owned(),
+        revision: revision.map(Text::new),
+        text: text.to_owned(),
+        ..ProposalActionParams::default()
+    };
     context
         .client
-        .request_extension(Method::PUT, PROPOSALS_API_PATH, &params)
+        .request_typed(Method::PUT, PROPOSALS_API_PATH, &params)
         .await?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use http::Method;
 use crate::arguments::config::TrimHistoryCommand;
 use crate::output::{parse_response, result_json};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::configs::HistoryTrimJson;
+use domain::api::configs::{HistoryTrimJson, TrimHistoryParams};
 use domain::config::HistorySize;
 use domain::model::format_date_time;
 use engine::clock;
@@ -44,13 +44,13 @@ async fn request_trim(
     before_ms: i64,
     is_dry_run: bool,
 ) -> Result<HistoryTrimJson, Failure> {
-    let params = [
-        ("beforeMs", &*before_ms.to_string()),
-        ("dryRun", &*is_dry_run.to_string()),
-    ];
+    let params = TrimHistoryParams {
+        before_ms,
+        dry_run: is_dry_run,
+    };
     let response = context
         .client
-        .request_extension(Method::DELETE, HISTORY_API_PATH, &params)
+        .request_typed(Method::DELETE, HISTORY_API_PATH, &params)
         .await?;
     parse_response(&response)
 }

@@ -8,7 +8,9 @@ use http::Method;
 use crate::arguments::follow::{ConflictWinner, ResolveArgs};
 use crate::output::{format_count, parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Output};
-use domain::api::sync::{UndecidedItem, UndecidedVersions};
+use domain::api::sync::{
+    ResolveParams, UndecidedItem, UndecidedItemParams, UndecidedListParams, UndecidedVersions,
+};
 use domain::model::without_credentials;
 use engine::settings::Settings;
 
@@ -17,14 +19,16 @@ const VERSIONS_API_PATH: &str = "/v3/console/rnacos/follow/versions";
 
 pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> CommandResult {
     let mut context = Context::read_only(&arguments.server, settings)?;
-    let address = without_credentials(arguments.registry.as_deref().unwrap_or_default());
-    let registry = ("registry", address.as_str());
+    let registry = without_credentials(arguments.registry.as_deref().unwrap_or_default());
     if arguments.keep.is_none() && !arguments.items.is_empty() {
         return show_versions(&mut context, &arguments.items).await;
     }
+    let params = UndecidedListParams {
+        registry: registry.clone(),
+    };
     let response = context
         .client
-        .request_extension(Method::GET, UNDECIDED_API_PATH, &[registry])
+        .request_typed(Method::GET, UNDECIDED_API_PATH, &params)
         .await?;
     let items: Vec<UndecidedItem> = parse_response(&response)?;
     let Some(winner) = arguments.keep else {
@@ -72,25 +76,26 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         context.confirm_write(&format!("keep {version} of undecided items"))?;
     }
 
-    let mut selections = Vec::from_iter(arguments.items.iter().map(|item| ("item", item.as_str())));
+    // Each request resolves one item, or all of them if it names none.
+    let mut selections = Vec::from_iter(arguments.items.iter().map(|item| Some(item.as_str())));
     if arguments.all && held.is_empty() {
-        selections.push(("all", "true"));
+        selections.push(None);
     } else if arguments.all {
         let names = BTreeSet::from_iter(items.iter().map(|item| item.item.as_str()));
         let is_held = |name: &&str| held.iter().any(|item| item.item == *name);
-        selections.extend(
-            names
-                .into_iter()
-                .filter(|name| !is_held(name))
-                .map(|name| ("item", name)),
-        );
+        selections.extend(names.into_iter().filter(|name| !is_held(name)).map(Some));
     }
     let mut count = 0;
     for selection in selections {
-        let params = [registry, ("keep", winner.as_str()), selection];
+        let params = ResolveParams {
+            keep: Some(winner.as_str().to_owned()),
+            item: selection.map(str::to_owned),
+            all: selection.is_none(),
+            registry: registry.clone(),
+        };
         let response = context
             .client
-            .request_extension(Method::PUT, UNDECIDED_API_PATH, &params)
+            .request_typed(Method::PUT, UNDECIDED_API_PATH, &params)
             .await?;
         count += parse_response::<usize>(&response)?;
     }
@@ -109,9 +114,10 @@ async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult
     let mut responses = serde_json::Map::new();
     let mut text = String::new();
     for item in items {
+        let params = UndecidedItemParams { item: item.clone() };
         let response = context
             .client
-            .request_extension(Method::GET, VERSIONS_API_PATH, &[("item", item)])
+            .request_typed(Method::GET, VERSIONS_API_PATH, &params)
             .await?;
         let versions: UndecidedVersions = parse_response(&response)?;
         for (side, version) in [("ours", versions.ours), ("theirs", versions.theirs)] {

@@ -6,8 +6,12 @@ use serde_json::json;
 use crate::arguments::naming::ApprovalRuleOptions;
 use crate::output::{format_count, parse_response, text_or_dash};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::proposals::{ApprovalRulesView, SavedProposalJson};
+use domain::api::parameters::Text;
+use domain::api::proposals::{
+    ApprovalRulesParams, ApprovalRulesView, SavedProposalJson, SetApprovalRulesParams,
+};
 use domain::application_data::ApplicationData;
+use domain::model::NamespaceId;
 use domain::proposal::exemptions::Exemption;
 use domain::proposal::{AI_GROUPS, EMERGENCY_ROLE, Rule};
 
@@ -15,10 +19,13 @@ use domain::proposal::{AI_GROUPS, EMERGENCY_ROLE, Rule};
 const APPROVALS_API_PATH: &str = "/v3/console/rnacos/approvals";
 
 pub(super) async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
-    let params = [("namespaceId", id)];
+    let params = ApprovalRulesParams {
+        namespace: NamespaceId::new(id),
+        rules: None,
+    };
     let found = context
         .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
+        .request_typed(Method::GET, APPROVALS_API_PATH, &params)
         .await?;
     let view: ApprovalRulesView = parse_response(&found)?;
     let pattern = |text: &str| if text.is_empty() { "*" } else { text }.to_owned();
@@ -50,13 +57,19 @@ pub(super) async fn show_approval_rules(mut context: Context, id: &str) -> Comma
     Ok(output.with_stderr_message(describe_exemptions(&view.exemptions)))
 }
 
+/// With `rules`, the preview is for these instead of the stored ones.
 async fn fetch_approval_rules(
     context: &mut Context,
-    params: &[(&str, &str)],
+    id: &str,
+    rules: Option<&[Rule]>,
 ) -> Result<ApprovalRulesView, Failure> {
+    let params = ApprovalRulesParams {
+        namespace: NamespaceId::new(id),
+        rules: rules.map(|rules| Text::new(json!(rules))),
+    };
     let response = context
         .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, params)
+        .request_typed(Method::GET, APPROVALS_API_PATH, &params)
         .await?;
     parse_response(&response)
 }
@@ -74,9 +87,7 @@ pub(super) async fn set_approvals(
             "nothing was changed: --approver-role needs at least 1 approval".to_owned(),
         ));
     }
-    let stored = fetch_approval_rules(&mut context, &[("namespaceId", id)])
-        .await?
-        .rules;
+    let stored = fetch_approval_rules(&mut context, id, None).await?.rules;
     let wanted = Rule {
         group_name: group.to_owned(),
         data_id: name.to_owned(),
@@ -100,9 +111,7 @@ pub(super) async fn set_approvals(
         crate::typo_hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
     }
 
-    let listed = json!(requested).to_string();
-    let mut params = vec![("namespaceId", id), ("rules", &listed)];
-    let preview = fetch_approval_rules(&mut context, &params).await?;
+    let preview = fetch_approval_rules(&mut context, id, Some(&requested)).await?;
     let effects = describe_rule_effects(id, &rules, &wanted, &preview);
     context.confirm_write(&format!(
         "set the approval rules so that {}{effects}",
@@ -112,16 +121,16 @@ pub(super) async fn set_approvals(
         return propose_rules(&mut context, id, &requested, reason).await;
     }
 
-    params.extend(
-        more.emergency
-            .as_deref()
-            .map(|reason| ("emergencyReason", reason)),
-    );
+    let params = SetApprovalRulesParams {
+        namespace: NamespaceId::new(id),
+        rules: Text::new(json!(requested)),
+        emergency_reason: more.emergency.clone().unwrap_or_default(),
+    };
     context
         .client
-        .request_extension(Method::PUT, APPROVALS_API_PATH, &params)
+        .request_typed(Method::PUT, APPROVALS_API_PATH, &params)
         .await?;
-    let stored = fetch_approval_rules(&mut context, &[("namespaceId", id)]).await?;
+    let stored = fetch_approval_rules(&mut context, id, None).await?;
     Ok(Output::success(
         context.json,
         describe_rules(id, &stored.rules) + &effects,

@@ -7,7 +7,10 @@ use crate::arguments::naming::{NewChildOptions, ParentCommand};
 use crate::error_hints::replace_propose_hint;
 use crate::output::{format_count, parse_response, result_json, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::api::links::{LinkChange, LinkJson, SourceChange, SourceChanges};
+use domain::api::links::{
+    CreateChildParams, LinkChange, LinkJson, LinkOptions, LinkParams, RemoveParentParams, SetParentParams,
+    SourceChange, SourceChanges,
+};
 use engine::terminal::print_error;
 
 const PARENT_PATH: &str = "/v3/console/rnacos/namespaces/parent";
@@ -69,24 +72,30 @@ async fn request_change(
     command: &ParentCommand,
     is_dry_run: bool,
 ) -> Result<Value, Failure> {
-    let mut params = vec![("namespaceId", command.id.as_str()), ("dryRun", flag(is_dry_run))];
-    params.extend(
-        command
-            .emergency
-            .as_deref()
-            .map(|reason| ("emergencyReason", reason)),
-    );
-    let method = if let Some(parent) = &command.parent {
-        params.extend([("parent", parent.as_str()), ("services", flag(command.services))]);
-        Method::PUT
-    } else {
-        params.push(("copy", flag(command.copy)));
-        Method::DELETE
+    let namespace_id = command.id.clone();
+    let options = LinkOptions {
+        dry_run: is_dry_run,
+        emergency_reason: command.emergency.clone().unwrap_or_default(),
+        ..LinkOptions::default()
     };
-    let response = context
-        .client
-        .request_extension(method, PARENT_PATH, &params)
-        .await;
+    let client = &mut context.client;
+    let response = if let Some(parent) = &command.parent {
+        let link = LinkParams {
+            namespace_id,
+            parent: parent.clone(),
+            services: command.services,
+        };
+        client
+            .request_typed(Method::PUT, PARENT_PATH, &SetParentParams { link, options })
+            .await
+    } else {
+        let params = RemoveParentParams {
+            options,
+            namespace_id,
+            copy: command.copy,
+        };
+        client.request_typed(Method::DELETE, PARENT_PATH, &params).await
+    };
     let advice = if command.emergency.is_some() {
         "--emergency needs ROLE_EMERGENCY, also for an administrator; assign it with `rnacos role add ROLE_EMERGENCY USER`"
     } else {
@@ -103,28 +112,33 @@ pub(super) async fn add_child(
     description: &str,
     child: &NewChildOptions,
 ) -> CommandResult {
-    let mut params = vec![
-        ("namespaceId", id),
-        ("namespaceName", name),
-        ("namespaceDesc", description),
-        ("services", flag(child.services)),
-    ];
-    params.extend(child.parent.as_deref().map(|parent| ("parent", parent)));
-    params.extend(child.for_user.as_deref().map(|user| ("username", user)));
-
-    let dry_run = [params.as_slice(), &[("dryRun", "true")]].concat();
+    let mut params = CreateChildParams {
+        link: LinkParams {
+            namespace_id: id.to_owned(),
+            parent: child.parent.clone().unwrap_or_default(),
+            services: child.services,
+        },
+        options: LinkOptions {
+            dry_run: true,
+            ..LinkOptions::default()
+        },
+        namespace_name: name.to_owned(),
+        namespace_desc: description.to_owned(),
+        username: child.for_user.clone().unwrap_or_default(),
+    };
     let preview = context
         .client
-        .request_extension(Method::POST, CHILDREN_PATH, &dry_run)
+        .request_typed(Method::POST, CHILDREN_PATH, &params)
         .await?;
     let planned: LinkChange = parse_response(&preview)?;
     planned.warnings.iter().for_each(warn);
     print_error(describe_effects(&planned).trim_end());
     context.confirm_write(&format!("create namespace {id}"))?;
 
+    params.options.dry_run = false;
     let response = context
         .client
-        .request_extension(Method::POST, CHILDREN_PATH, &params)
+        .request_typed(Method::POST, CHILDREN_PATH, &params)
         .await?;
     let created: LinkChange = parse_response(&response)?;
     created.warnings.iter().for_each(warn);
@@ -138,10 +152,6 @@ pub(super) async fn add_child(
         ));
     }
     Ok(result(&context, &message, response))
-}
-
-fn flag(is_set: bool) -> &'static str {
-    if is_set { "true" } else { "false" }
 }
 
 /// With `--json`, the result includes the server's description of the change.
