@@ -46,10 +46,8 @@ macro_rules! suite {
 const LENIENT_MATCH_PERCENT_MIN: usize = 97;
 const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
-/// The same settings as for the recorded Nacos, except for health checks, since the recorded instances do not exist.
+/// The same settings as for the recorded Nacos.
 const SETTINGS: &[(&str, &str)] = &[
-    ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
-    ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "1"),
     ("RNACOS_NAMING_METADATA_MAX", "1024"),
     ("RNACOS_PASSWORD_POLICY", "none"),
     ("RNACOS_INIT_ADMIN_PASSWORD", "nacos"),

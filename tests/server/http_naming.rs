@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 
-use support::test_server::TestServer;
+use support::test_server::{HEALTH_CHECKS_OFF, TestServer};
 use support::wait::wait_until;
 
 const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
@@ -103,10 +103,10 @@ async fn heartbeats_may_omit_cluster() {
     server.close().await;
 }
 
-/// By default the server does not check the health of instances. So it accepts what an external monitor reports.
+/// A server that does not check the health of instances accepts what an external monitor reports.
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_set_health_of_unchecked_instances() {
-    let server = TestServer::start_ready(&[]).await;
+    let server = TestServer::start_ready(&[HEALTH_CHECKS_OFF]).await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let form = format!("{place}&ephemeral=false&clusterName=c1");
     assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
@@ -351,7 +351,7 @@ async fn v1_sdks_are_notified_over_udp() {
 /// Naming switches (`/operator/switches`) take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_take_effect() {
-    let server = TestServer::start_ready(&[]).await;
+    let server = TestServer::start_ready(&[HEALTH_CHECKS_OFF]).await;
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
     let turn = async |entry: &str, value: &str| {
@@ -498,7 +498,7 @@ async fn instance_ids_use_requested_generator() {
 /// The kind of the service (ephemeral or persistent) counts, even if a request specifies the other kind.
 #[tokio::test(flavor = "multi_thread")]
 async fn update_with_the_wrong_kind_applies_to_the_existing_instance() {
-    let server = TestServer::start_ready(&[]).await;
+    let server = TestServer::start_ready(&[HEALTH_CHECKS_OFF]).await;
     for form in [
         "serviceName=e&ip=a&port=1",
         "serviceName=p&ip=a&port=1&ephemeral=false",

@@ -10,17 +10,17 @@ use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
 use domain::state::{Command, FEATURE_LEVEL_MAX, NamingCommand, Outcome};
 use engine::clock;
 use support::http::request;
-use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
+use support::test_server::{CONNECTING_HEALTH_CHECKS, CONSOLE_AUTH_DISABLED, HEALTH_CHECKS_OFF, TestServer};
 use support::wait::{TEST_TIMEOUT, wait_until};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
 
 async fn start(dir: &Arc<TempDir>) -> TestServer {
-    let settings = [
-        ("RNACOS_NAMING_HEALTH_CHECKS", "all"),
-        ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
-    ];
-    TestServer::start_in_directory(Arc::clone(dir), &settings).await
+    TestServer::start_in_directory(Arc::clone(dir), &[]).await
+}
+
+async fn start_with_connecting_checks(dir: &Arc<TempDir>) -> TestServer {
+    TestServer::start_in_directory(Arc::clone(dir), &CONNECTING_HEALTH_CHECKS).await
 }
 
 async fn propose(server: &TestServer, command: Command) -> Outcome {
@@ -96,22 +96,17 @@ fn closed_port() -> (TcpSocket, u16) {
     (socket, port)
 }
 
-/// Starts a new cluster that has no setting for the kinds of health checks, and may check loopback addresses.
-async fn start_with_default_checks() -> TestServer {
-    let settings = [
-        ("RNACOS_NAMING_HEALTH_CHECKS", ""),
-        ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
-        CONSOLE_AUTH_DISABLED,
-    ];
-    TestServer::start_ready(&settings).await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn new_cluster_checks_instances_unless_they_are_synced() {
     const FIRST_CHECK_DELAY_MAX: Duration = Duration::from_millis(7_500);
     let form = |port: u16| format!("serviceName=p&ip=127.0.0.1&port={port}&ephemeral=false");
     let source_port = support::ports::next_free_port().to_string();
-    let source = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_HTTP_PORT", &source_port)]).await;
+    let source = TestServer::start_ready(&[
+        CONSOLE_AUTH_DISABLED,
+        HEALTH_CHECKS_OFF,
+        ("RNACOS_HTTP_PORT", &source_port),
+    ])
+    .await;
     let provider = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let provider_port = provider.local_addr().expect("its address").port();
     let remote_instance = form(provider_port) + "&namespaceId=dev";
@@ -127,7 +122,8 @@ async fn new_cluster_checks_instances_unless_they_are_synced() {
         .await
         .assert_ok();
 
-    let server = start_with_default_checks().await;
+    let settings = [&CONNECTING_HEALTH_CHECKS[..], &[CONSOLE_AUTH_DISABLED]].concat();
+    let server = TestServer::start_ready(&settings).await;
     let sync = format!("readOnly=true&url=http://{}&namespaces=dev", source.address());
     server.post(super::follow::SYNC_PATH, &sync).await.assert_ok();
     let is_synced = async |healthy| {
@@ -196,7 +192,7 @@ async fn instance_with_weight_0_is_neither_available_nor_failing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-    let server = start(&dir).await;
+    let server = start_with_connecting_checks(&dir).await;
     // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
         check_port: 80,
@@ -258,7 +254,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     wait_until_listed(&server, &found).await;
     server.close().await;
     // Health check results are in the Raft log. So a restarted node knows them before its first check.
-    let server = start(&dir).await;
+    let server = start_with_connecting_checks(&dir).await;
     wait_until_listed(&server, &found).await;
     drop((alive, dead));
     server.close().await;

@@ -7,7 +7,7 @@ use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
 use support::accounts;
-use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
+use support::test_server::{CONNECTING_HEALTH_CHECKS, CONSOLE_AUTH_DISABLED, HEALTH_CHECKS_OFF, TestServer};
 
 /// Retries a query until the new node's registry responds.
 async fn get_when_ready(server: &TestServer, target: &str) -> Value {
@@ -458,12 +458,8 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failing_health_check_is_reported_with_reason() {
-    let server = TestServer::start_ready(&[
-        CONSOLE_AUTH_DISABLED,
-        ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
-        ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
-    ])
-    .await;
+    let only_tcp = [CONSOLE_AUTH_DISABLED, ("RNACOS_NAMING_HEALTH_CHECKS", "tcp")];
+    let server = TestServer::start_ready(&[only_tcp, CONNECTING_HEALTH_CHECKS].concat()).await;
     // Bound but not listening, so that no other process can use the port.
     let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
     let any = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
@@ -490,7 +486,7 @@ async fn failing_health_check_is_reported_with_reason() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn interactive_searches_are_case_insensitive() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, HEALTH_CHECKS_OFF]).await;
     publish(&server, "public", "Gateway.yaml", "url:+jdbc:Oracle").await;
     let form = "serviceName=Shop&ip=Host-1&port=80&ephemeral=false";
     assert_eq!(server.post("/nacos/v1/ns/instance", form).await.status, 200);

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use engine::consensus::simulation::LogRequests;
 use engine::settings::Settings;
+use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
@@ -142,7 +143,7 @@ pub(crate) fn settings(directory: &std::path::Path, more: &[(&str, &str)]) -> Se
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
         ("RNACOS_HTTP_CONSOLE_PORT", "0"),
-        ("RNACOS_NAMING_HEALTH_CHECKS", "off"),
+        UNUSED_HEALTH_CHECK_PORT,
     ];
     Settings::with(&[&common, more].concat()).expect("valid settings")
 }

@@ -20,7 +20,8 @@ import {
   visit,
 } from './server.mjs';
 
-const at = setUp();
+// One test covers the pages of a cluster that has no health checks.
+const at = setUp({ settings: { RNACOS_NAMING_HEALTH_CHECKS: 'off' } });
 
 const DESK = {};
 const PHONE = { viewport: { width: 400, height: 800 } };

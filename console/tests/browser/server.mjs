@@ -72,8 +72,8 @@ class Node {
       RNACOS_GRPC_PORT: String(ports.grpc),
       RNACOS_HTTP_CONSOLE_PORT: '0',
       RNACOS_DATA_DIR: join(folder, 'db'),
-      // Tests register made-up addresses, which the server must not contact.
-      RNACOS_NAMING_HEALTH_CHECKS: 'off',
+      // No test registers this port, so health checks connect to none of the made-up addresses.
+      RNACOS_NAMING_HEALTH_CHECK_PORTS: '65535',
       ...settings,
     };
   }

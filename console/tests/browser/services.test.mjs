@@ -44,8 +44,8 @@ let checkingNode;
 async function startCheckingNode() {
   const server = await makeNode(at.folder, {
     RNACOS_INIT_ADMIN_PASSWORD: PASSWORD,
-    RNACOS_NAMING_HEALTH_CHECKS: 'all',
     RNACOS_NAMING_HEALTH_CHECK_NETWORKS: '127.0.0.1/32',
+    RNACOS_NAMING_HEALTH_CHECK_PORTS: '1-65535',
     SHORT_TIMERS_FOR_TESTS: '1',
   });
   at.nodes.push(server);

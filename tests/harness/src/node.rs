@@ -9,6 +9,10 @@ use crate::child_process::{Child, Program};
 use crate::load::VerificationLevel;
 use crate::readiness::start_serving;
 
+/// Limits health checks to a port that no test registers. Checks are on, as in any new cluster, but they connect to none
+/// of the made-up addresses in tests. A test of the checks allows the ports of its own listeners.
+pub const UNUSED_HEALTH_CHECK_PORT: (&str, &str) = ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "65535");
+
 /// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]
 pub struct NodeSpec {
@@ -89,8 +93,7 @@ impl NodeSpec {
             ("RNACOS_SDK_HOST", self.host.to_string()),
             // Without a choice, a node would serve no other address, host name or proxy, and open no older data.
             ("RNACOS_ENABLE_OPEN_API_AUTH", "observe".to_owned()),
-            // Workloads register made-up addresses, which the node must not contact.
-            ("RNACOS_NAMING_HEALTH_CHECKS", "off".to_owned()),
+            (UNUSED_HEALTH_CHECK_PORT.0, UNUSED_HEALTH_CHECK_PORT.1.to_owned()),
             ("RNACOS_RAFT_NODE_ADDR", self.advertised.clone()),
             ("RNACOS_CONFIG_DB_DIR", self.data.to_string_lossy().into_owned()),
             ("RNACOS_RAFT_NODE_ID", self.id.to_string()),

@@ -229,6 +229,6 @@ async fn session_reports_user_permissions() {
     assert_eq!(reader["permissions"], may);
     let admin = session("nacos").await;
     assert_eq!(admin["permissions"], Value::Null, "everything");
-    assert_eq!(admin["healthChecks"], "off");
+    assert_eq!(admin["healthChecks"], "all");
     server.close().await;
 }

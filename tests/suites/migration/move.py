@@ -9,7 +9,7 @@ import company
 import data
 import inventory
 import traffic
-from nodes import Cluster
+from nodes import WITHOUT_HEALTH_CHECKS, Cluster
 from registry import Registry
 from shop import Shop
 from testkit import Suite, check
@@ -43,7 +43,7 @@ def run(suite: Suite, options: argparse.Namespace) -> None:
     nacos = Registry(options.nacos, *login)
     print(f"Nacos: {nacos.version}")
     with ExitStack() as stack:
-        here = stack.enter_context(Cluster(binary, folder / "rnacos", 3))
+        here = stack.enter_context(Cluster(binary, folder / "rnacos", 3, **WITHOUT_HEALTH_CHECKS))
         # The test instances are deregistered after this block. Otherwise `finish` would be rejected.
         with ExitStack() as instances:
             company.fill(nacos, instances)

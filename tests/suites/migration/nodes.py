@@ -6,11 +6,13 @@ import testkit
 from registry import Registry
 
 ADMIN = "operator"
+# An import into such a cluster warns that persistent instances are no longer checked.
+WITHOUT_HEALTH_CHECKS = {"RNACOS_NAMING_HEALTH_CHECKS": "off"}
 
 
 class Cluster(testkit.Cluster):
-    def __init__(self, binary: Path, folder: Path, count: int) -> None:
-        settings = testkit.LOGINS | (testkit.CLUSTER_TOKEN if count > 1 else {})
+    def __init__(self, binary: Path, folder: Path, count: int, **settings: str) -> None:
+        settings |= testkit.LOGINS | (testkit.CLUSTER_TOKEN if count > 1 else {})
         super().__init__(binary, folder, count, RNACOS_INIT_ADMIN_USERNAME=ADMIN, **settings)
         self.apis = {node: Registry(node.url, node.user, node.password, major=3) for node in self.nodes}
         # A node that was killed, and is not ready again.

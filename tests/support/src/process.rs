@@ -13,6 +13,7 @@ use std::sync::{Mutex, MutexGuard, mpsc};
 
 use engine::local_command::{LocalCommand, LocalResponse};
 use harness::child_process::Child;
+use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -136,7 +137,7 @@ pub fn write_settings(dir: &Path, more: &str) -> (u16, u16) {
     let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
     let defaults = format!(
         "RNACOS_SDK_HOST=127.0.0.1 RNACOS_HTTP_PORT={http} RNACOS_GRPC_PORT={grpc} \
-         RNACOS_HTTP_CONSOLE_PORT=0 RNACOS_NAMING_HEALTH_CHECKS=off RNACOS_DATA_DIR=db"
+         RNACOS_HTTP_CONSOLE_PORT=0 RNACOS_DATA_DIR=db"
     );
     let is_kept = |line: &&str| line.split('=').next().is_some_and(|name| !more.contains(name));
     let lines = Vec::from_iter(defaults.split(' ').filter(is_kept).chain([more]));
@@ -171,7 +172,10 @@ impl Node {
     }
 
     /// Starts a prepared command. Its log replaces the content of a file.
-    pub fn start_with_command(command: Command, http: u16, log: &Path) -> Node {
+    pub fn start_with_command(mut command: Command, http: u16, log: &Path) -> Node {
+        // The recorded data directories have made-up addresses too, and come with their own env files.
+        command.envs([UNUSED_HEALTH_CHECK_PORT]);
+
         File::create(log).expect("a log");
         Node {
             http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),

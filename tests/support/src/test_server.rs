@@ -8,6 +8,7 @@ use crate::wait::{wait_until, with_timeout};
 use domain::state::FEATURE_LEVEL_MAX;
 use engine::local_command::{LocalCommand, LocalResponse};
 use engine::settings::Settings;
+use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -17,6 +18,16 @@ pub const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "
 
 /// With this setting, a server is not a local node, so it accepts forwarding headers and any host name.
 pub const OPEN_TO_OTHER_MACHINES: (&str, &str) = ("RNACOS_ENABLE_OPEN_API_AUTH", "false");
+
+/// For a test that sets the health of an instance itself, or that registers a persistent instance with a host name. A
+/// check would look that name up.
+pub const HEALTH_CHECKS_OFF: (&str, &str) = ("RNACOS_NAMING_HEALTH_CHECKS", "off");
+
+/// With these settings, health checks connect to persistent instances. Each must be a loopback socket of the test.
+pub const CONNECTING_HEALTH_CHECKS: [(&str, &str); 2] = [
+    ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.1/32"),
+    ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "1-65535"),
+];
 
 /// A server with its own data directory, and functions to send requests to it.
 pub struct TestServer {
@@ -86,8 +97,7 @@ impl TestServer {
             ("RNACOS_DATA_DIR", dir.as_str()),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
-            // Tests register made-up addresses, which the server must not contact.
-            ("RNACOS_NAMING_HEALTH_CHECKS", "off"),
+            UNUSED_HEALTH_CHECK_PORT,
         ];
         let settings = Settings::with(&[&base, settings].concat()).expect("settings");
         let server = with_timeout("the server starts", Server::start_tuned(settings, tuning)).await?;

@@ -205,6 +205,8 @@ impl Environment {
     ) -> anyhow::Result<Environment> {
         const SETTINGS: &[(&str, &str)] = &[
             ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
+            // These are the ports of the listeners in `jobs`.
+            ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "3306-3307"),
             ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "10.77.0.254/32"),
             ("RNACOS_TRUSTED_PROXIES", "10.77.0.254/32"),
         ];
@@ -217,7 +219,7 @@ impl Environment {
             settings: if scenario.has_proxy() {
                 SETTINGS
             } else {
-                &SETTINGS[..2]
+                &SETTINGS[..3]
             },
         };
         let names = NameServer::start(directory).await?;

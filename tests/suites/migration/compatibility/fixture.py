@@ -62,6 +62,8 @@ class Fixture:
     def __init__(self, binary: Path, directory: Path, version: Version, cleanup: ExitStack) -> None:
         self.binary, self.directory, self.version, self.cleanup = binary, directory, version, cleanup
         self.environment = {"PATH": "/usr/bin:/bin", "TMPDIR": str(directory), "EDITOR": "true"}
+        # A case can add to these before it first uses the node.
+        self.node_settings: dict[str, Any] = {}
         self.remotes: list[Remote] = []
         self.remote = self.start_mock(version)
 
@@ -73,7 +75,7 @@ class Fixture:
     @cached_property
     def node(self) -> Registry:
         """A standalone node without logins. It starts on first use."""
-        node = self.cleanup.enter_context(testkit.Node(self.binary, self.directory / "node").start())
+        node = self.cleanup.enter_context(testkit.Node(self.binary, self.directory / "node", **self.node_settings).start())
         self.environment |= node.settings
         node.wait_ready()
         node.wait_features()

@@ -151,6 +151,7 @@ def encrypted_config_is_stored_as_plaintext_only_on_request(fixture: Fixture) ->
 
 
 def implicit_namespaces_are_imported_and_exported(fixture: Fixture) -> None:
+    fixture.node_settings["RNACOS_NAMING_HEALTH_CHECKS"] = "off"
     remote = fixture.remote
     remote.put("staging/g/a", "1")
     remote.register("edge/g/Outer$Api", "127.0.0.2")

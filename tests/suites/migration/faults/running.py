@@ -16,7 +16,7 @@ from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
 from mock.serving import Mock
 from mock.versions import NACOS_2_5, NACOS_3_0, Version
-from nodes import Cluster
+from nodes import WITHOUT_HEALTH_CHECKS, Cluster
 from registry import Registry
 from roundtrip import RoundTrip
 from testkit import Output, Skipped, Suite, choose, parallel
@@ -142,7 +142,8 @@ def play(suite: Suite, binary: Path, nacos: Registry, title: str, script: Script
             suite.record(f"{title}: {name}", began, None if isinstance(error, StopIteration) else error)
 
     folder = Path(tempfile.mkdtemp(prefix=f"{script.STEPS[0].__name__}-", dir=suite.folder))
-    with Cluster(binary, folder, 1) as cluster, contextlib.ExitStack() as cleanup:
+    settings = WITHOUT_HEALTH_CHECKS if script is importing else {}
+    with Cluster(binary, folder, 1, **settings) as cluster, contextlib.ExitStack() as cleanup:
         scenario = Scenario(cluster, nacos, cleanup)
         cases = {case.__name__: case(scenario) for case in script.CASES if case.__name__ in names}
         for step in [None, *script.STEPS]:

@@ -29,6 +29,7 @@ WATCHED = {"dataId": "idle.yaml", "group": "IDLE", "groupName": "IDLE", "service
 CLOCK_TOLERANCE = 300
 # The warnings that are right, as regular expressions. Some follow from the checks, and some from a step or an origin.
 ANONYMOUS_REQUEST = r'denied request: GET .*client="" application="" user=""'
+FORBIDDEN_HEALTH_CHECK = r"skipping health checks of this instance"
 MISSING_PEER = r"failed to connect to peer|the connection was closed during the handshake|failed to transfer leadership"
 ENDED_LOGIN = r'denied request|login failed user="applications"'
 STEP_WARNINGS = {
@@ -91,7 +92,8 @@ def cluster_status(site):
 
 
 def unexpected_warnings(site):
-    expected = (ANONYMOUS_REQUEST, *STEP_WARNINGS.get(site.step, ()), *ORIGIN_WARNINGS.get(site.origin, ()))
+    expected = [ANONYMOUS_REQUEST, FORBIDDEN_HEALTH_CHECK]
+    expected += [*STEP_WARNINGS.get(site.step, ()), *ORIGIN_WARNINGS.get(site.origin, ())]
     for node in site.cluster.nodes:
         for line in site.unread_lines(node):
             is_warning = re.match(r"\S+ +(WARN|ERROR) ", line)

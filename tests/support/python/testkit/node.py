@@ -37,8 +37,8 @@ class Node(Process, Api):
         self.settings = {
             # Without a choice, a node would serve no other address, host name or proxy.
             AUTHENTICATION: "observe",
-            # Suites register made-up addresses, which the node must not contact.
-            "RNACOS_NAMING_HEALTH_CHECKS": "off",
+            # No suite registers this port, so health checks connect to none of the made-up addresses.
+            "RNACOS_NAMING_HEALTH_CHECK_PORTS": "65535",
             "RNACOS_SDK_HOST": host,
             "RNACOS_HTTP_PORT": str(self.port),
             "RNACOS_GRPC_PORT": str(self.grpc_port),

@@ -225,6 +225,8 @@ impl ReleasedServer {
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
             ("RNACOS_RAFT_NODE_ID", "1"),
+            // The log has made-up addresses, and the results of checks would change the tables.
+            ("RNACOS_NAMING_HEALTH_CHECKS", "off"),
             ("RUST_LOG", "info"),
         ];
         let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", dir);
