@@ -11,6 +11,7 @@
 //! | Labels | After a promotion of the prompt, its label does not fall back to a version that never had the label |
 
 mod registry;
+mod scenarios;
 mod subscriber;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,11 +21,13 @@ use domain::ai::version::compare;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use self::registry::{Entry, PROD, Registry, Served, TEST};
+use self::registry::{Entry, Outcome, PROD, Registry, Served, TEST};
 use self::subscriber::{Sdk, Subscriber};
 use crate::harness::{Verdict, pick, run_seeds};
 
 const STEPS: usize = 40;
+/// How often SDKs poll. One step happens between two polls.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 #[test]
 fn promotion_leaves_production_alone() {
@@ -34,6 +37,7 @@ fn promotion_leaves_production_alone() {
         "withdrawals",
         "confirmed addresses",
         "promoted labels",
+        "predicted conflicts",
     ];
     run_seeds(20, &required, simulate);
 }
@@ -58,21 +62,9 @@ struct Run {
 }
 
 async fn simulate(seed: u64) -> Verdict {
-    let mut run = Run {
-        registry: Registry::start().await,
-        random: StdRng::seed_from_u64(seed),
-        verdict: Verdict::default(),
-        subscribers: [Subscriber::new(Sdk::Java), Subscriber::new(Sdk::Python)],
-        deployed: BTreeSet::new(),
-        newest_in_test: BTreeMap::new(),
-        ever_served: BTreeSet::new(),
-        withdrawn: BTreeSet::new(),
-        ever_labelled: BTreeSet::new(),
-        next_port: 7000,
-    };
+    let mut run = Run::start(seed).await;
     for _ in 0..STEPS {
-        // SDKs poll every 10 s.
-        tokio::time::sleep(Duration::from_secs(10)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let result = match run.step().await {
             Ok(()) => run.poll().await,
             violation => violation,
@@ -86,6 +78,21 @@ async fn simulate(seed: u64) -> Verdict {
 }
 
 impl Run {
+    async fn start(seed: u64) -> Run {
+        Run {
+            registry: Registry::start().await,
+            random: StdRng::seed_from_u64(seed),
+            verdict: Verdict::default(),
+            subscribers: [Subscriber::new(Sdk::Java), Subscriber::new(Sdk::Python)],
+            deployed: BTreeSet::new(),
+            newest_in_test: BTreeMap::new(),
+            ever_served: BTreeSet::new(),
+            withdrawn: BTreeSet::new(),
+            ever_labelled: BTreeSet::new(),
+            next_port: 7000,
+        }
+    }
+
     async fn step(&mut self) -> Result<(), String> {
         let entry = pick(&mut self.random, &Entry::ALL);
         match self.random.random_range(0..25) {
@@ -111,7 +118,9 @@ impl Run {
         self.verdict
             .trace
             .push(format!("{namespace}: release {entry:?} {version} at {port}"));
-        self.registry.release(namespace, entry, version, port).await;
+        if self.registry.release(namespace, entry, version, port).await == Outcome::Conflict {
+            self.verdict.count("predicted conflicts");
+        }
     }
 
     /// Moves the label to the latest version of the prompt in test.
@@ -130,12 +139,6 @@ impl Run {
         let minor = self.random.random_range(newest.saturating_sub(1).max(1)..=newest);
         let patch = pick(&mut self.random, &[0, 0, 1]);
         let version = format!("1.{minor}.{patch}");
-        // The registry refuses to make a withdrawn version the latest in this way.
-        let stored = self.registry.stored_versions(entry).await;
-        let is_withdrawn = stored.rolled_back.contains(&version) || stored.offline.contains(&version);
-        if entry == Entry::FixedServer && is_withdrawn {
-            return;
-        }
         self.release(PROD, entry, &version).await;
         if entry.is_application() {
             self.deployed.insert(entry);
@@ -148,7 +151,7 @@ impl Run {
         let Some(latest) = self.registry.served(PROD, entry).await else {
             return;
         };
-        let rolled_back = self.registry.stored_versions(entry).await.rolled_back;
+        let rolled_back = self.registry.stored_versions(PROD, entry).await.rolled_back;
         versions.retain(|version| !rolled_back.contains(version));
         versions.retain(|version| !self.withdrawn.contains(&(entry, version.clone())));
         versions.retain(|version| compare(version, &latest.version).is_lt());
@@ -175,11 +178,11 @@ impl Run {
         for entry in Entry::ALL {
             before.insert(entry, self.registry.served(PROD, entry).await);
         }
-        let cards = self.registry.stored_versions(Entry::Agent).await.online;
+        let cards = self.registry.stored_versions(PROD, Entry::Agent).await.online;
         let plan = self.registry.promote(pattern).await;
         self.verdict.trace.push(format!("promote {pattern}\n{plan}"));
 
-        let has_new_card = self.registry.stored_versions(Entry::Agent).await.online != cards;
+        let has_new_card = self.registry.stored_versions(PROD, Entry::Agent).await.online != cards;
         if has_new_card && pattern != Entry::Agent.qualified_name() {
             return Err("A6: an agent card is copied without confirmation".to_owned());
         }
@@ -281,7 +284,7 @@ impl Run {
             lines.any(|line| texts.iter().all(|text| line.contains(text)))
         };
         // A promoted version of an application is marked as the latest, but is served only once it runs.
-        let marked = self.registry.stored_versions(entry).await.latest;
+        let marked = self.registry.stored_versions(PROD, entry).await.latest;
         let version = marked
             .as_deref()
             .or(after.map(|served| served.version.as_str()))

@@ -84,6 +84,13 @@ impl Served {
     }
 }
 
+/// How the registry answers the release of a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Accepted,
+    Conflict,
+}
+
 pub(super) struct Registry {
     settings: Settings,
     _directory: TempDir,
@@ -116,6 +123,15 @@ async fn send_ok(method: &str, path: &str, params: &[(&str, &str)]) -> Value {
     let (status, data) = send(method, path, params).await;
     assert_eq!(status, 200, "{method} {path} {params:?}: {data}");
     data
+}
+
+async fn send_expecting(outcome: Outcome, method: &str, path: &str, params: &[(&str, &str)]) {
+    let expected = match outcome {
+        Outcome::Accepted => 200,
+        Outcome::Conflict => 409,
+    };
+    let (status, body) = send(method, path, params).await;
+    assert_eq!(status, expected, "{method} {path} {params:?}: {body}");
 }
 
 fn card(version: &str, port: u16) -> String {
@@ -153,8 +169,29 @@ impl Registry {
         }
     }
 
-    /// Does what an application does at its start, or what an operator does to publish a version.
-    pub(super) async fn release(&self, namespace: &str, entry: Entry, version: &str, port: u16) {
+    async fn predict_release(&self, namespace: &str, entry: Entry, version: &str) -> Outcome {
+        let stored = self.stored_versions(namespace, entry).await;
+        let is_conflict = match entry {
+            // An application releases its version at every start, but only the first release is stored.
+            Entry::RegisteredServer => stored.lists(version),
+            // An update cannot make a version the latest that was rolled back or taken offline.
+            Entry::FixedServer => {
+                let mut withdrawn = stored.rolled_back.iter().chain(&stored.offline);
+                withdrawn.any(|withdrawn| withdrawn == version)
+            }
+            Entry::Agent | Entry::Prompt => false,
+        };
+        if is_conflict {
+            Outcome::Conflict
+        } else {
+            Outcome::Accepted
+        }
+    }
+
+    /// Does what an application does at its start, or what an operator does to publish a version. Panics unless the
+    /// registry answers as predicted.
+    pub(super) async fn release(&self, namespace: &str, entry: Entry, version: &str, port: u16) -> Outcome {
+        let outcome = self.predict_release(namespace, entry, version).await;
         let name = entry.name();
         let namespace_id = ("namespaceId", namespace);
         let server = json!({
@@ -166,8 +203,7 @@ impl Registry {
         match entry {
             Entry::RegisteredServer => {
                 let params = [namespace_id, ("serverSpecification", &server)];
-                let (status, body) = send("POST", "/v3/client/ai/mcp", &params).await;
-                assert!([200, 409].contains(&status), "{body}");
+                send_expecting(outcome, "POST", "/v3/client/ai/mcp", &params).await;
                 register(namespace, "mcp-endpoints", &format!("{name}::{version}"), port).await;
             }
             Entry::FixedServer => {
@@ -179,9 +215,7 @@ impl Registry {
                     ("endpointSpecification", &address),
                     ("latest", "true"),
                 ];
-                // A version that was rolled back or taken offline cannot become the latest this way.
-                let (status, body) = send(method, "/v3/admin/ai/mcp", &params).await;
-                assert!([200, 409].contains(&status), "{body}");
+                send_expecting(outcome, method, "/v3/admin/ai/mcp", &params).await;
             }
             Entry::Agent => {
                 if !self
@@ -212,6 +246,7 @@ impl Registry {
                 send_ok("POST", "/v3/console/ai/prompt/draft", &params).await;
             }
         }
+        outcome
     }
 
     /// Sends the request of the console's rollback.
@@ -333,14 +368,14 @@ impl Registry {
         summaries.into_iter().map(|summary| summary.name).collect()
     }
 
-    /// What production stores about the versions of an MCP server or agent; empty for anything else.
-    pub(super) async fn stored_versions(&self, entry: Entry) -> SummaryVersions {
+    /// What a namespace stores about the versions of an MCP server or agent; empty for anything else.
+    pub(super) async fn stored_versions(&self, namespace: &str, entry: Entry) -> SummaryVersions {
         let group = if entry.is_mcp_server() {
             "mcp-server-versions"
         } else {
             "agent"
         };
-        let mut summaries = stored_summaries(PROD, group).await.into_iter();
+        let mut summaries = stored_summaries(namespace, group).await.into_iter();
         summaries
             .find(|summary| summary.name == entry.name())
             .unwrap_or_default()
