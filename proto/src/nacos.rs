@@ -69,8 +69,6 @@ pub mod code {
     /// A parameter is missing or malformed. In the response to a config query it means that the config is being
     /// changed.
     pub const BAD_PARAMETER: i32 = 400;
-    /// The user does not have the required permission.
-    pub const PERMISSION_DENIED: i32 = 403;
     /// Any other error, including a failed compare-and-set.
     pub const FAILED: i32 = 500;
     /// The body does not match the declared request type, or this client may not send it.

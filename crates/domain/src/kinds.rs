@@ -15,7 +15,7 @@ use storage::Table;
 
 pub use audit_action::Action;
 pub use audit_subject::{AuditNote, AuditSubject, SubjectType};
-pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
+pub use copy_policy::{CopyOperation, CopyPolicy};
 pub use markdown_tables::{limits_markdown, object_kinds_markdown};
 
 use crate::access;

@@ -1,7 +1,7 @@
 //! Registered clients, the state that handlers keep for them, and pushing to them.
 
 use std::any::{Any, TypeId};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -65,8 +65,6 @@ pub struct ClientSetup {
     pub namespace: Box<str>,
     /// Connection labels: `source`, `module`, `AppName`, `Vipserver-Tag`, `app_<name>` …
     pub labels: Arc<ClientLabels>,
-    /// Features that the client supports; `None` for clients before 2.3, which do not send them.
-    pub abilities: Option<BTreeMap<Box<str>, bool>>,
 }
 
 impl ClientSetup {
@@ -88,15 +86,6 @@ impl ClientSetup {
 
     pub(super) fn is_java_config_client(&self) -> bool {
         self.is_java_sdk() && self.label("module") == Some("config")
-    }
-
-    /// Returns whether the client supports this feature.
-    pub fn has_ability(&self, ability: &str) -> bool {
-        let table = self.abilities.as_ref();
-        table
-            .and_then(|table| table.get(ability))
-            .copied()
-            .unwrap_or(false)
     }
 }
 

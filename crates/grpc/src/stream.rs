@@ -35,7 +35,7 @@ use engine::listener::{GrpcStatus, reject_with_status};
 const BUDGET_EXEMPT_BYTES: usize = RESERVATION_STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
-/// Maximum number of labels and abilities in a `ConnectionSetupRequest`. Additional ones are ignored.
+/// Maximum number of labels in a `ConnectionSetupRequest`. Additional ones are ignored.
 const LABELS_MAX: usize = 64;
 /// Maximum length in bytes of a string in a `ConnectionSetupRequest`. Longer ones are truncated.
 const SETUP_VALUE_BYTES_MAX: usize = 512;
@@ -341,19 +341,12 @@ fn parse_client_setup(
         "" => ip.to_canonical().to_string(),
         given => truncate_setup_value(given).into(),
     };
-    let abilities = setup.ability_table.as_ref().map(|table| {
-        let given = table.iter().take(LABELS_MAX);
-        given
-            .map(|(ability, can)| (truncate_setup_value(ability).into(), *can))
-            .collect()
-    });
     ClientSetup {
         client_ip: client_ip.into(),
         version: truncate_setup_value(&setup.client_version).into(),
         app_name,
         namespace: truncate_setup_value(&setup.tenant).into(),
         labels: Arc::new(labels),
-        abilities,
     }
 }
 

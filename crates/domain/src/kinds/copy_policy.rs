@@ -75,22 +75,6 @@ pub enum CopyPolicy {
     Internal,
 }
 
-/// The references of an object, and how they are handled when it is copied to another namespace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ObjectReferences {
-    /// The object has no references.
-    None,
-    /// References by name to objects of this kind in the same namespace. In a copy, they resolve to the new namespace
-    /// without being rewritten.
-    SameNamespace(StoredKind),
-    /// A reference to a service, including its namespace ID. A copy operation must rewrite the ID if it
-    /// refers to the source namespace.
-    ServiceWithNamespace,
-    /// References to namespaces, by ID or pattern. The object is never copied to another namespace, so they stay
-    /// unchanged.
-    Namespaces,
-}
-
 impl StoredKind {
     /// Returns how `copier` handles this object kind.
     pub fn copy_policy(self, copier: CopyOperation) -> CopyPolicy {
@@ -140,20 +124,6 @@ impl StoredKind {
                 ClusterScoped
             }
             (Membership | Session | SigningSecret | Logout, _) => Internal,
-        }
-    }
-
-    /// Returns the references that objects of this kind contain.
-    pub fn object_references(self) -> ObjectReferences {
-        match self {
-            McpServer => ObjectReferences::ServiceWithNamespace,
-            Gray | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::SameNamespace(Config),
-            Config => ObjectReferences::SameNamespace(Secret),
-            Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
-            Permission | Webhook | Follow => ObjectReferences::Namespaces,
-            Membership | Session | Namespace | Secret | Prompt | Skill | Service | NamespaceSetting
-            | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Logout
-            | Audit | Lock => ObjectReferences::None,
         }
     }
 }

@@ -19,7 +19,6 @@ async fn java_handshake_registers_client_with_its_setup() {
     assert_eq!(&*ours.setup.version, "Nacos-Java-Client:v2.1.0");
     assert_eq!(&*ours.setup.app_name, "shop");
     assert_eq!(ours.setup.label("Module"), Some("config"));
-    assert_eq!(ours.setup.abilities, None);
     let [since, ip, number] = ours.id.split('_').collect::<Vec<_>>()[..] else {
         panic!("{}", ours.id);
     };

@@ -1,4 +1,4 @@
-//! Fault injection for tests: a deliberate authentication bug. See `service/base/bugs.rs`.
+//! Fault injection for tests: a deliberate authentication bug. See `crates/service/src/base/injected_bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
 use domain::injected_bugs::{ServerBug, is_enabled};

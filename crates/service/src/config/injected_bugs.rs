@@ -1,4 +1,4 @@
-//! Fault injection for tests: deliberate bugs in config requests. See `service/base/bugs.rs`.
+//! Fault injection for tests: deliberate bugs in config requests. See `crates/service/src/base/injected_bugs.rs`.
 
 use std::borrow::Cow;
 
