@@ -235,14 +235,25 @@ pub fn turn_off_for_restore((table, key, value): &Row) -> Option<(Activity, Byte
     match *table {
         follow::SYNC_TASK => Some((Activity::Sync, follow::pause_sync_for_restore(value)?)),
         naming::SWITCHES if StoredKind::for_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) => {
-            Some((
-                Activity::Webhook,
-                naming::disable_webhook_for_restore(key, value)?,
-            ))
+            Some((Activity::Webhook, disable_webhook(key, value)?))
         }
         proposal::PROPOSALS => Some((Activity::Schedule, proposal::cancel_schedule_for_restore(value)?)),
         _ => None,
     }
+}
+
+/// Returns the row of an enabled webhook with the webhook disabled, and `None` for any other row. The JSON is edited
+/// untyped, so that all its other fields stay as they are.
+fn disable_webhook(key: &[u8], row: &Bytes) -> Option<Bytes> {
+    let (_, document) = naming::read_switch(key, row.clone()).ok()?;
+    let mut webhook: serde_json::Value = serde_json::from_str(&document).ok()?;
+    let is_on = webhook.get_mut("isOn")?;
+    if *is_on == false {
+        return None;
+    }
+
+    *is_on = false.into();
+    Some(naming::encode_switch(&webhook.to_string()))
 }
 
 /// Decodes a row of a backup.

@@ -3,7 +3,9 @@
 mod approvers;
 mod audit;
 mod follow;
+mod history_scans;
 mod inheritance;
+mod legacy_rotation;
 mod links;
 mod lock;
 mod mcp_names;

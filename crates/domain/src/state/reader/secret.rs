@@ -47,14 +47,16 @@ impl Reader {
     /// A newer one has taken effect, or the version no longer exists.
     pub fn check_rotation(&self, rotation: &Rotation) -> Result<(), SecretError> {
         let secrets = self.secrets();
-        match secrets
-            .get(&rotation.secret())
-            .and_then(|secret| secret.version(rotation.version))
-        {
-            _ if rotation.is_superseded(&secrets) => Err(SecretError::Superseded),
-            None if rotation.version != 0 => Err(SecretError::Missing),
-            _ => Ok(()),
+        if rotation.is_superseded(&secrets) {
+            return Err(SecretError::Superseded);
         }
+
+        let secret = secrets.get(&rotation.secret());
+        let version = secret.and_then(|secret| secret.version(rotation.version));
+        if version.is_none() && rotation.version != 0 {
+            return Err(SecretError::Missing);
+        }
+        Ok(())
     }
 
     /// The changes that a rotation would make now.
@@ -75,69 +77,27 @@ impl Reader {
             .collect()
     }
 
-    /// Returns the rotation of an open proposal in the format of feature level 5, which stores one publish for each
-    /// config that uses the secret.
-    pub(in crate::state) fn legacy_rotation(
-        &self,
-        proposal: &Proposal,
-    ) -> Result<Option<Rotation>, ReadError> {
-        if proposal.phase != ProposalStatus::Open
-            || proposal.rotation.is_some()
-            || !proposal.pins_secret_version()
-        {
-            return Ok(None);
-        }
-        Ok(Rotation::from_republish_steps(
-            &self.proposal_contents(proposal.id)?,
-            proposal.opened_ms,
-            &self.secrets(),
-        ))
-    }
-
     /// Whether a proposal is a rotation that must not take effect.
     ///
     /// # Errors
     /// The proposal cannot be read.
     pub fn is_rotation_outdated(&self, proposal: &Proposal, now_ms: i64) -> Result<bool, ReadError> {
-        if let Some(rotation) = &proposal.rotation {
-            let rules = self.approval_rules();
-            let directory = self.access_directory();
-            let context = self.approval_context(&directory, now_ms);
-            return Ok(self.check_rotation(rotation).is_err()
-                || self.was_superseded(proposal, rotation)?
-                || proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, context));
-        }
-        let Some(rotation) = self.legacy_rotation(proposal)? else {
-            return Ok(false);
+        let Some(rotation) = &proposal.rotation else {
+            return self.is_legacy_rotation_outdated(proposal);
         };
-        let is_in_proposal =
-            |change: &ProposedChange| proposal.has_common_target(std::slice::from_ref(change));
-        Ok(rotation.is_superseded(&self.secrets())
-            || self.was_superseded(proposal, &rotation)?
-            || proposal
-                .configs
-                .iter()
-                .any(|change| change.old_md5 != change.new_md5)
-            || self.legacy_rotation_reverts_attributes(proposal)?
-            || !self.rotation_changes(&rotation).iter().all(is_in_proposal))
-    }
-
-    /// Whether a rotation in the format of feature level 5 would revert a config attribute that an earlier scheduled
-    /// release has changed.
-    fn legacy_rotation_reverts_attributes(&self, proposal: &Proposal) -> Result<bool, ReadError> {
-        if proposal.configs.iter().all(|change| change.after == 0) {
-            return Ok(false);
+        if self.check_rotation(rotation).is_err() || self.was_superseded(proposal, rotation)? {
+            return Ok(true);
         }
-        let mut changed_attributes = self
-            .contents_for_review(proposal)?
-            .into_iter()
-            .flat_map(|content| content.changed_attributes);
-        Ok(changed_attributes.any(|attribute| attribute.name != "secretVersions"))
+
+        let rules = self.approval_rules();
+        let directory = self.access_directory();
+        let context = self.approval_context(&directory, now_ms);
+        Ok(proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, context))
     }
 
     /// Whether the history shows a rotation after the proposal that has been undone since. The secret does not record
     /// that at feature level 5, or for a proposed undo.
-    fn was_superseded(&self, proposal: &Proposal, rotation: &Rotation) -> Result<bool, ReadError> {
+    pub(super) fn was_superseded(&self, proposal: &Proposal, rotation: &Rotation) -> Result<bool, ReadError> {
         let tables = self.tables()?;
         let config_versions = self.versions_using_secret(&rotation.secret());
         let current_keys = config_versions
@@ -176,8 +136,8 @@ impl Reader {
     pub fn blocked_rotations(&self, now_ms: i64) -> Result<Vec<u64>, ReadError> {
         let mut found = Vec::new();
         for id in self.proposal_index().timed_rotations() {
-            if let Some(it) = self.proposal(id)?
-                && (!it.error.is_empty() || self.is_rotation_outdated(&it, now_ms)?)
+            if let Some(proposal) = self.proposal(id)?
+                && (!proposal.error.is_empty() || self.is_rotation_outdated(&proposal, now_ms)?)
             {
                 found.push(id);
             }

@@ -165,17 +165,6 @@ pub(in crate::state) fn read_switch(key: &[u8], row: Bytes) -> Result<NamingSwit
     Ok((name.into(), row.value.into()))
 }
 
-/// Returns the row of a webhook for a restored cluster. Webhooks are disabled until an administrator enables them,
-/// because the original cluster may still use them.
-/// `None` if the row is not an enabled webhook.
-pub(in crate::state) fn disable_webhook_for_restore(key: &[u8], row: &Bytes) -> Option<Bytes> {
-    let (_, value) = read_switch(key, row.clone()).ok()?;
-    let mut hook: serde_json::Value = serde_json::from_str(&value).ok()?;
-    let is_on = hook.get_mut("isOn").filter(|is_on| **is_on != false)?;
-    *is_on = false.into();
-    Some(encode_switch(&hook.to_string()))
-}
-
 pub(in crate::state) fn read_instance_override(row: Bytes) -> Result<(InstanceOverride, Index), RowError> {
     let row = wire::NamingOverrideRow::decode(row).map_err(row_error(OVERRIDES_TABLE_NAME))?;
     let set = InstanceOverride {
