@@ -95,9 +95,7 @@ impl Registry {
     ) {
         let unknown = InstanceEntry::default();
         let entry = self.instance_entry(service, endpoint).unwrap_or(&unknown);
-        let has_record = entry
-            .record(self.local_origin, owner)
-            .is_some_and(Record::is_live);
+        let has_record = self.live_record_of(entry, owner).is_some();
         let is_shared = entry.records.len() > usize::from(has_record);
         let is_http = *owner == Owner::Heartbeats;
         let is_deregistration = reason == EndReason::Deregistration;
@@ -156,60 +154,97 @@ impl Registry {
         owner: &Owner,
         reason: EndReason,
     ) -> Option<TombstonePosition> {
-        let is_local = |record: &Record| record.origin == self.local_origin;
-        let ending = entry
-            .record(self.local_origin, owner)
-            .filter(|record| record.is_live());
-        let others = entry
+        if self.leaves_tombstone_to_own_client(entry, owner) || is_bug_enabled(RegistryBug::NoTombstone) {
+            return None;
+        }
+        match (reason, owner) {
+            (EndReason::Deregistration, Owner::Heartbeats) => self
+                .http_deregistration_needs_tombstone(entry)
+                .then_some(TombstonePosition::Newest),
+            (EndReason::Deregistration, Owner::Connection(_)) => self
+                .grpc_deregistration_needs_tombstone(entry, owner)
+                .then_some(TombstonePosition::Newest),
+            (EndReason::OwnerGone, _) => self
+                .tombstone_stamp_for_gone_owner(now_ms, entry, owner)
+                .map(TombstonePosition::At),
+        }
+    }
+
+    /// The registration of an owner on this node.
+    fn live_record_of<'a>(&self, entry: &'a InstanceEntry, owner: &Owner) -> Option<&'a Record> {
+        let record = entry.record(self.local_origin, owner);
+        record.filter(|record| record.is_live())
+    }
+
+    /// All registrations of an instance, except that of this owner on this node.
+    fn other_live_records<'a>(
+        &'a self,
+        entry: &'a InstanceEntry,
+        owner: &'a Owner,
+    ) -> impl Iterator<Item = &'a Record> {
+        let is_own = move |record: &Record| record.origin == self.local_origin && record.owner == *owner;
+        entry
             .records
             .iter()
-            .filter(|record| record.is_live() && !(is_local(record) && record.owner == *owner));
-        let newest_other = others.clone().map(|record| record.stamp).max();
-        let has_capacity = self.tombstones < UNKNOWN_INSTANCE_TOMBSTONES_MAX;
+            .filter(move |record| record.is_live() && !is_own(record))
+    }
 
-        // The last of this node's own clients leaves the tombstone.
+    /// Whether another client of this node will leave the tombstone when its own registration ends.
+    fn leaves_tombstone_to_own_client(&self, entry: &InstanceEntry, owner: &Owner) -> bool {
+        let others = || self.other_live_records(entry, owner);
+        let is_local = |record: &Record| record.origin == self.local_origin;
+
+        // A tombstone would take the place of this node's HTTP record.
+        if others().any(|record| is_local(record) && record.owner == Owner::Heartbeats) {
+            return true;
+        }
         let is_own_client = |record: &Record| is_local(record) && !self.is_placeholder(record);
-        let has_only_own_clients = newest_other.is_some() && others.clone().all(is_own_client);
-        let has_own_http_client = others
-            .clone()
-            .any(|record| is_local(record) && record.owner == Owner::Heartbeats);
-        if has_only_own_clients || has_own_http_client || is_bug_enabled(RegistryBug::NoTombstone) {
+        others().next().is_some() && others().all(is_own_client)
+    }
+
+    fn has_tombstone_capacity(&self) -> bool {
+        self.tombstones < UNKNOWN_INSTANCE_TOMBSTONES_MAX
+    }
+
+    /// An HTTP deregistration also counts for an unknown instance, because a record may still be on its way here.
+    fn http_deregistration_needs_tombstone(&self, entry: &InstanceEntry) -> bool {
+        let is_known = entry.records.iter().any(Record::is_live);
+        let is_repeated = entry.winning_record().is_some_and(Record::ends_heartbeats);
+        is_known || (self.has_tombstone_capacity() && !is_repeated)
+    }
+
+    fn grpc_deregistration_needs_tombstone(&self, entry: &InstanceEntry, owner: &Owner) -> bool {
+        let mut others = self.other_live_records(entry, owner);
+        match self.live_record_of(entry, owner) {
+            // A newer record is not this connection's to end.
+            Some(ending) => others.all(|other| other.stamp <= ending.stamp),
+            // Without a record of its own, the connection means that of its predecessor.
+            None => others.next().is_some(),
+        }
+    }
+
+    /// The tombstone after an exit or a timeout. It hides only the records that the ending one has replaced.
+    fn tombstone_stamp_for_gone_owner(
+        &self,
+        now_ms: u64,
+        entry: &InstanceEntry,
+        owner: &Owner,
+    ) -> Option<Timestamp> {
+        let ending = self.live_record_of(entry, owner)?;
+        if is_bug_enabled(RegistryBug::PlaceholderReturns) || ending.stamp < entry.highest_timestamp() {
             return None;
         }
 
-        match (reason, owner) {
-            (EndReason::Deregistration, Owner::Heartbeats) => {
-                let is_known = ending.is_some() || newest_other.is_some();
-                let is_repeated = entry.winning_record().is_some_and(Record::ends_heartbeats);
-                (is_known || (has_capacity && !is_repeated)).then_some(TombstonePosition::Newest)
-            }
-            (EndReason::Deregistration, Owner::Connection(_)) => {
-                // A newer record is not this connection's to end. Without a record of its own, the connection means
-                // that of its predecessor.
-                let is_due = match ending {
-                    Some(ending) => newest_other <= Some(ending.stamp),
-                    None => newest_other.is_some(),
-                };
-                is_due.then_some(TombstonePosition::Newest)
-            }
-            (EndReason::OwnerGone, _) => {
-                let ending = ending.filter(|_| !is_bug_enabled(RegistryBug::PlaceholderReturns))?;
-                if ending.stamp < entry.highest_timestamp() {
-                    return None;
-                }
-                // Adopted copies of the ending record have its timestamp, and are not replaced by it.
-                let replaced = others
-                    .map(|record| record.stamp)
-                    .filter(|stamp| *stamp < ending.stamp)
-                    .max();
-                let below_ending = Timestamp(ending.stamp.0.saturating_sub(1));
-                if let Some(replaced) = replaced {
-                    return Some(TombstonePosition::At(below_ending.max(Timestamp(replaced.0 + 1))));
-                }
-                let is_due = has_capacity && self.may_peer_have_placeholder(now_ms, owner);
-                is_due.then_some(TombstonePosition::At(below_ending))
-            }
+        // Adopted copies of the ending record have its timestamp, and are not replaced by it.
+        let below_ending = Timestamp(ending.stamp.0.saturating_sub(1));
+        let other_stamps = self.other_live_records(entry, owner).map(|record| record.stamp);
+        let newest_replaced = other_stamps.filter(|stamp| *stamp < ending.stamp).max();
+        if let Some(replaced) = newest_replaced {
+            return Some(below_ending.max(Timestamp(replaced.0 + 1)));
         }
+
+        let is_needed = self.has_tombstone_capacity() && self.may_peer_have_placeholder(now_ms, owner);
+        is_needed.then_some(below_ending)
     }
 
     /// The lowest timestamp among the placeholders whose connections were open at the same time as this owner's.
