@@ -78,11 +78,9 @@ for (const [way, { answer, told }] of Object.entries(WAYS)) {
         await context.unroute(DATA);
         // Some pages have several parts; each goes away with its button.
         await until(`${path} is loaded`, async () => {
-          if (await again.count())
-            await again
-              .first()
-              .click({ timeout: 500 })
-              .catch(() => null);
+          // A part can reload itself before the click. Unlike a locator, a handle then fails instead of waiting.
+          const [button] = await again.elementHandles();
+          await button?.click().catch(() => null);
           return (await page.getByText(told).count()) === 0;
         });
       }
