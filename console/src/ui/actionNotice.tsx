@@ -19,7 +19,7 @@ export interface Done {
   /** Reverts an action that is not a release. */
   undo?: () => Promise<unknown>;
   /** The release, for its arrival and its undo. */
-  made?: CompletedRelease;
+  completed?: CompletedRelease;
   /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
   /** Server warnings about the release. */
@@ -50,8 +50,8 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
   const refresh = useRefresh();
   const [state, setState] = useState({ busy: false, error: '' });
   const [goesBack, setGoesBack] = useState(false);
-  const { made, back, warnings = [] } = told;
-  const targets = made?.changes?.filter(one => one.after) ?? [];
+  const { completed, back, warnings = [] } = told;
+  const targets = completed?.changes?.filter(one => one.after) ?? [];
   const undo = async (): Promise<void> => {
     setState({ busy: true, error: '' });
     try {
@@ -90,7 +90,9 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
       )}
       {goesBack && back && back(() => setGoesBack(false))}
       <Suspense>
-        {back === undefined && (made?.release || made?.changes?.length) ? <UndoButton made={made} /> : null}
+        {back === undefined && (completed?.release || completed?.changes?.length) ? (
+          <UndoButton completed={completed} />
+        ) : null}
       </Suspense>
       <button type="button" className="button plain" onClick={forget}>
         {t('Close')}

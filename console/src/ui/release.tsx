@@ -451,7 +451,7 @@ function useMaking<Answer>(
     if (proposal) await go(`/proposals/${proposal}`);
     else if (startsGray) await go(`${configPath(changes[0]!)}/readers`);
     else if (done)
-      notify({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
+      notify({ text: typeof done === 'string' ? done : done(answer), completed: { release, changes }, warnings, back });
   };
 
   /** Returns the error message for a rejected release. */

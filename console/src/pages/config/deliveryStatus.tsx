@@ -45,7 +45,7 @@ export function PublishedNotice({
         <DeliveryProgress targets={[change]} /> {warnings.map(one => sentence(localizeMessage(one))).join(' ')}{' '}
         {hasDraft && <strong>{t('Your later changes are not published yet.')}</strong>}
       </p>
-      {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}
+      {change.before && <UndoButton completed={{ release, changes: [change] }} onUndone={onUndone} />}
     </div>
   );
 }

@@ -144,7 +144,7 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
         {!entry && !rotation && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {release ? (
-        <UndoButton made={{ release }} asks />
+        <UndoButton completed={{ release }} needsConfirmation />
       ) : (
         first && (
           <Link

@@ -57,7 +57,7 @@ export function FailureCause({ service, sinceMs, read: remembered }: Failing) {
   const { row, config } = suspect ?? {};
   const canRollBack = useCanRollBack(config);
   const way = useQuery({
-    queryKey: ['way back from the cause', config, row?.atMs],
+    queryKey: ['rollback of the cause', config, row?.atMs],
     queryFn: config ? () => prepareRollback(config, row?.atMs) : skipToken,
     refetchInterval: 30_000,
     retry: false,

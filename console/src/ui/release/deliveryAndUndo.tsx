@@ -114,14 +114,14 @@ const grayReleaseIn = (changes: Step[]): Step | undefined =>
   );
 
 /** Reverts a release, immediately or by the route that a rule requires. `onUndone` replaces the notice above the page. */
-export function Undoing({
-  made,
-  asks = false,
+export function UndoDialog({
+  completed,
+  needsConfirmation = false,
   onUndone,
   onClose,
 }: {
-  made: CompletedRelease;
-  asks?: boolean;
+  completed: CompletedRelease;
+  needsConfirmation?: boolean;
   onUndone?: () => unknown;
   onClose: () => void;
 }) {
@@ -131,7 +131,7 @@ export function Undoing({
   /** Changes that the server reported as not revertible. */
   const [staying, setStaying] = useState<Step[]>([]);
   const [end, setEnd] = useState<NotRevertibleError | null>(null);
-  const isKnown = Boolean(made.changes?.length);
+  const isKnown = Boolean(completed.changes?.length);
   const describeUndo = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
     const left = [
@@ -145,7 +145,7 @@ export function Undoing({
   };
   const send = async (route: ReleaseOptions): Promise<Undone> => {
     try {
-      const undone = await undo(made, route);
+      const undone = await undo(completed, route);
       setStaying(undone.changes.filter(isSkippedByUndo));
       return undone;
     } catch (error) {
@@ -158,13 +158,15 @@ export function Undoing({
     if (grayRelease) await go(`${configPath(grayRelease)}/readers`);
     notify({ text: describeUndo(undone) });
   };
-  if (end) return <DeadEnd end={end} made={made.changes ?? []} onClose={onClose} />;
+  if (end) return <DeadEnd end={end} changes={completed.changes ?? []} onClose={onClose} />;
   return (
     <Release
       title={t('Revert this release?')}
       action={t('Undo')}
-      atOnce={!asks}
-      changes={made.changes && inverse(made.changes).filter(one => !staying.some(other => isSameText(one, other)))}
+      atOnce={!needsConfirmation}
+      changes={
+        completed.changes && inverse(completed.changes).filter(one => !staying.some(other => isSameText(one, other)))
+      }
       send={send}
       preview={dry => (
         <Listed
@@ -179,11 +181,19 @@ export function Undoing({
 }
 
 /** Nothing can be reverted: shows the current version, and links to the history for a rollback. */
-function DeadEnd({ end, made, onClose }: { end: NotRevertibleError; made: readonly Change[]; onClose: () => void }) {
+function DeadEnd({
+  end,
+  changes,
+  onClose,
+}: {
+  end: NotRevertibleError;
+  changes: readonly Change[];
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const isConfig = (one: Target & { isResource?: boolean }): boolean => !one.isResource && !AI_GROUPS[one.groupName];
-  const configs = (end.changes.length > 0 ? end.changes : made).filter(isConfig);
+  const configs = (end.changes.length > 0 ? end.changes : changes).filter(isConfig);
   const close = (): void => {
     onClose();
     void refresh();
@@ -202,7 +212,7 @@ function DeadEnd({ end, made, onClose }: { end: NotRevertibleError; made: readon
             key={at}
             name={nameOf(one)}
             grayName={one.grayName}
-            released={made.find(other => isSameText(one, other))}
+            released={changes.find(other => isSameText(one, other))}
             isShown={at < SHOWN_MAX}
             onLeave={close}
           />
@@ -299,22 +309,29 @@ function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
 }
 
 export function UndoButton({
-  made,
-  asks,
+  completed,
+  needsConfirmation,
   onUndone,
 }: {
-  made: CompletedRelease;
-  asks?: boolean;
+  completed: CompletedRelease;
+  needsConfirmation?: boolean;
   onUndone?: () => unknown;
 }) {
   const { t } = useTranslation();
-  const [undoes, setUndoes] = useState(false);
+  const [isOpen, setIsOpen] = useState(false);
   return (
     <>
-      <button type="button" className="button" onClick={() => setUndoes(true)}>
-        {asks ? t('Undo…') : t('Undo')}
+      <button type="button" className="button" onClick={() => setIsOpen(true)}>
+        {needsConfirmation ? t('Undo…') : t('Undo')}
       </button>
-      {undoes && <Undoing made={made} asks={asks} onUndone={onUndone} onClose={() => setUndoes(false)} />}
+      {isOpen && (
+        <UndoDialog
+          completed={completed}
+          needsConfirmation={needsConfirmation}
+          onUndone={onUndone}
+          onClose={() => setIsOpen(false)}
+        />
+      )}
     </>
   );
 }
