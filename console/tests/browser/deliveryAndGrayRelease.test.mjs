@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
 import { test } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
 import {
   PASSWORD,
   confirm,
@@ -26,8 +27,11 @@ const at = setUp();
 
 const GROUP = 'DEFAULT_GROUP';
 
-/** An application at an address of its own: it listens, reads what has changed, and listens again. */
-function application(localAddress, dataId) {
+/**
+ * An application at an address of its own: it listens, reads what has changed, and listens again. After a notification,
+ * it is no listener for `reloadMs`.
+ */
+function application(localAddress, dataId, { reloadMs = 0 } = {}) {
   let open = true;
   const ask = (method, path, headers = {}, body = '') =>
     new Promise((resolve, reject) => {
@@ -48,12 +52,13 @@ function application(localAddress, dataId) {
     for (let text = await read(); open; text = await read()) {
       const md5 = createHash('md5').update(text).digest('hex');
       const body = new URLSearchParams({ 'Listening-Configs': `${dataId}\u0002${GROUP}\u0002${md5}\u0001` }).toString();
-      await ask(
+      const changed = await ask(
         'POST',
         '/nacos/v1/cs/configs/listener',
         { 'Long-Pulling-Timeout': '10000', 'Content-Type': 'application/x-www-form-urlencoded' },
         body,
       );
+      if (changed.trim()) await pause(reloadMs);
     }
   };
   live().catch(() => null);
@@ -178,7 +183,8 @@ releasing('a fix during a gray release excludes the gray client, and is kept on 
     grayRuleExp: '127.0.0.21',
     grayPriority: 1,
   });
-  const all = ['127.0.0.21', '127.0.0.22'].map(address => application(address, name.dataId));
+  // The first count after the publish misses the second client, and the page must not stop at it.
+  const all = [application('127.0.0.21', name.dataId), application('127.0.0.22', name.dataId, { reloadMs: 2_000 })];
   await until(
     'both listen',
     async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length,

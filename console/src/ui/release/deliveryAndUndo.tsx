@@ -50,12 +50,11 @@ export function DeliveryProgress({ targets }: { targets: readonly Target[] }) {
     queryKey: ['arrival', watched],
     queryFn: () =>
       Promise.all(watched.map(async ({ name, grayName }) => deliveryStatusOf(await listenersOf(name), grayName))),
-    // A client that is late after some seconds may stay so.
     refetchInterval: ({ state }) => {
-      const isEarly = state.dataUpdateCount < 10;
-      // An HTTP client is not listed between the notification and its next poll.
-      const mayReturn = isEarly && state.data?.some((one, at) => one.all === 0 && watched[at]?.grayName);
-      return state.data?.every(isComplete) && !mayReturn ? false : isEarly ? 1_000 : 5_000;
+      // An HTTP client is not listed between the notification and its next poll, so an early count can look complete.
+      if (state.dataUpdateCount < 10) return 1_000;
+      // A client that is late after some seconds may stay so.
+      return state.data?.every(isComplete) ? false : 5_000;
     },
     gcTime: 0,
   });
