@@ -332,7 +332,10 @@ fn public_password_of_administrator_is_reported_until_it_changes() {
     site.write_dump("nacos");
     site.run("import sql nacos.sql");
     let notice = "administrator nacos has a publicly known password";
-    wait_until_blocking("the notice", || site.run("cluster status").contains(notice));
+    wait_until_blocking("the notice", || {
+        site.try_run("cluster status")
+            .is_ok_and(|status| status.contains(notice))
+    });
     let members =
         node.send_request_with_token(&site.local_token(), "GET", "/nacos/v3/console/rnacos/members");
     assert!(members.body.contains(notice), "{members:?}");

@@ -5,10 +5,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use proto::nacos::remote::ServerCheckRequest;
 use rnacos_http::route_table::ROUTES;
 use rnacos_http::routes::{Route, RouteAccess};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use support::grpc_client::{CallOutcome, Client, setup_request};
-use support::http::{HttpResponse, Request, request};
+use support::http::{HttpResponse, Request, read_response, request};
 use support::wait::block_on;
 
 pub(super) const STORED_CONTENT: &str = "stored-content";
@@ -34,8 +36,15 @@ pub(super) fn route_requests(port: u16) -> impl Iterator<Item = (&'static Route,
 /// Sends all requests concurrently, because a starting node lets each of them wait.
 pub(super) fn route_responses(port: u16) -> Vec<(&'static Route, HttpResponse)> {
     block_on(async {
-        let requests = route_requests(port).map(|(route, request)| async move { (route, request.await) });
-        JoinSet::from_iter(requests).join_all().await
+        let mut responses = JoinSet::new();
+        for (route, request) in route_requests(port) {
+            // Each request is written before the next connection opens, because the server closes silent connections.
+            let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await;
+            let mut socket = socket.expect("a connection");
+            socket.write_all(&request.encode()).await.expect("a request");
+            responses.spawn(async move { (route, read_response(&mut socket).await) });
+        }
+        responses.join_all().await
     })
 }
 

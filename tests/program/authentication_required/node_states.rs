@@ -140,7 +140,11 @@ fn three_nodes() -> ([Member; 3], [Node; 3]) {
         third.launch().ready(),
     ];
     wait_until_blocking("three voters", || {
-        first.site.run("cluster status").matches("follower").count() == 2
+        // The command fails while a member is slow to respond.
+        let status = first.site.try_run("cluster status")?;
+        (status.matches("follower").count() == 2)
+            .then_some(())
+            .ok_or(status)
     });
     ([first, second, third], nodes)
 }
@@ -161,7 +165,8 @@ fn closed_while_waiting_for_a_cluster() {
 /// The last entry of the log is the switch, and the node cannot learn that it is committed.
 #[test]
 fn closed_while_starting_without_a_majority() {
-    let ([first, ..], nodes) = three_nodes();
+    // A member that is dropped deletes the data directory of its running node.
+    let ([first, _second, _third], nodes) = three_nodes();
     first.set_switch(&nodes[0], false);
     first.set_switch(&nodes[0], true);
     drop(nodes);
@@ -233,11 +238,19 @@ fn closed_while_lagging() {
 #[test]
 fn closed_while_blocked_by_another_cluster() {
     let ([_first, _second, third], [_leader, _follower, node]) = three_nodes();
-    third.site.run("backup cluster.backup");
+    wait_until_blocking("a backup", || third.site.try_run("backup cluster.backup"));
     node.stop();
-    third.restore("cluster.backup");
-    let node = third.launch();
-    node.wait_for_log(0, "This node serves no applications");
+
+    // A restored node waits only a few seconds for its former members. If they respond later, it is not blocked.
+    let _node = wait_until_blocking("a blocked node", || {
+        third.restore("cluster.backup");
+        let node = third.launch();
+        let log = node.wait_for_log(0, "the members are split");
+        let is_blocked = log
+            .iter()
+            .any(|line| line.contains("This node serves no applications"));
+        is_blocked.then_some(node).ok_or(log)
+    });
     third.assert_closed();
 }
 
