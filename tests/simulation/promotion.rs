@@ -162,7 +162,7 @@ impl Run {
             self.verdict
                 .trace
                 .push(format!("prod: roll {entry:?} back to {earlier}"));
-            self.registry.roll_back(entry, earlier).await;
+            self.registry.set_latest(entry, earlier).await;
         } else {
             self.verdict
                 .trace

@@ -249,8 +249,8 @@ impl Registry {
         outcome
     }
 
-    /// Sends the request of the console's rollback.
-    pub(super) async fn roll_back(&self, entry: Entry, version: &str) {
+    /// Makes a version the latest in production, with the request of the console's rollback.
+    pub(super) async fn set_latest(&self, entry: Entry, version: &str) {
         let name = entry.name();
         let namespace_id = ("namespaceId", PROD);
         match entry {

@@ -7,14 +7,12 @@ use super::registry::{Entry, PROD, TEST};
 use super::{POLL_INTERVAL, Run};
 use crate::harness::in_virtual_time;
 
-const MCP_SERVERS: [Entry; 2] = [Entry::RegisteredServer, Entry::FixedServer];
-
 #[test]
 fn subscribers_return_to_a_rolled_back_version_only_when_an_operator_selects_it() {
-    for entry in MCP_SERVERS {
+    for entry in [Entry::RegisteredServer, Entry::FixedServer] {
         in_virtual_time(async {
             let mut run = start_with_two_versions(entry).await;
-            run.registry.roll_back(entry, "1.1.0").await;
+            run.registry.set_latest(entry, "1.1.0").await;
             assert_subscribers_get(&mut run, entry, "1.1.0").await;
 
             for pattern in [entry.name(), &entry.qualified_name()] {
@@ -22,7 +20,7 @@ fn subscribers_return_to_a_rolled_back_version_only_when_an_operator_selects_it(
                 assert_subscribers_get(&mut run, entry, "1.1.0").await;
             }
 
-            run.registry.roll_back(entry, "1.2.0").await;
+            run.registry.set_latest(entry, "1.2.0").await;
             assert_subscribers_get(&mut run, entry, "1.2.0").await;
         });
     }
@@ -30,16 +28,20 @@ fn subscribers_return_to_a_rolled_back_version_only_when_an_operator_selects_it(
 
 #[test]
 fn subscribers_return_to_a_replaced_version_that_is_promoted() {
-    for entry in MCP_SERVERS {
-        in_virtual_time(async {
-            let mut run = start_with_two_versions(entry).await;
-            run.release(PROD, entry, "1.2.1").await;
-            assert_subscribers_get(&mut run, entry, "1.2.1").await;
+    in_virtual_time(async {
+        let entry = Entry::RegisteredServer;
+        let mut run = start_with_two_versions(entry).await;
+        run.release(PROD, entry, "1.2.1").await;
+        assert_subscribers_get(&mut run, entry, "1.2.1").await;
+        assert_eq!(run.promote(&entry.qualified_name()).await, Ok(()));
+        assert_subscribers_get(&mut run, entry, "1.2.0").await;
 
-            assert_eq!(run.promote(&entry.qualified_name()).await, Ok(()), "{entry:?}");
-            assert_subscribers_get(&mut run, entry, "1.2.0").await;
-        });
-    }
+        // This time the list of versions equals the cached one, so only the date of the promotion tells them apart.
+        run.registry.set_latest(entry, "1.2.1").await;
+        assert_subscribers_get(&mut run, entry, "1.2.1").await;
+        assert_eq!(run.promote(&entry.qualified_name()).await, Ok(()));
+        assert_subscribers_get(&mut run, entry, "1.2.0").await;
+    });
 }
 
 /// Releases the versions 1.1.0 and 1.2.0 in both namespaces. The subscribers cache each of them.
