@@ -52,13 +52,16 @@ impl Upgraded {
         self.config(&format!("publish {0} --revision {0}", id.trim()), "")
     }
 
+    fn assert_step_would_revert_hotfix(&self, step: &str) {
+        let refusal = self.config(&format!("gray {step}"), "").expect_err(step);
+        assert!(refusal.contains("+hotfix"), "{refusal}");
+        assert!(refusal.contains("would revert"), "{refusal}");
+    }
+
+    /// Version 0.6 did not store the stable content on which a gray version is based, so the upgrade derives it.
     fn assert_bases_are_derived(&self) {
         for step in ["promote hotfixed", "expand hotfixed --percent 90", "promote late"] {
-            let refusal = self.config(&format!("gray {step}"), "").expect_err(step);
-            assert!(
-                refusal.contains("+hotfix") && refusal.contains("would revert"),
-                "{refusal}"
-            );
+            self.assert_step_would_revert_hotfix(step);
         }
         self.publish("quiet-expand").expect("an expansion");
         self.publish("quiet-promote").expect("a promotion");
@@ -83,23 +86,32 @@ fn gray_steps_of_version_0_6_revert_no_hotfix() {
     let upgraded = Upgraded::start();
     upgraded.assert_bases_are_derived();
     upgraded.publish("series-hotfix").expect("a hotfix");
-    for proposal in [
-        "hotfixed-expand",
-        "pending-start",
-        "series-promote",
-        "rebased-promote",
+
+    // Each of these steps was proposed for the content before the hotfix.
+    for (config, step) in [
+        ("hotfixed", "expand"),
+        ("pending", "start"),
+        ("series", "promote"),
+        ("rebased", "promote"),
     ] {
-        upgraded.publish(proposal).expect_err(proposal);
+        let refusal = upgraded.publish(&format!("{config}-{step}")).expect_err(config);
+        assert!(
+            refusal.contains("somebody has changed it meanwhile"),
+            "{config}: {refusal}"
+        );
+        assert_eq!(
+            upgraded.config(&format!("get {config}"), "").as_deref(),
+            Ok("hotfix")
+        );
     }
 
+    // A merge moves the base of the gray version, and its undo restores the old base.
     let merge = format!("put late --gray percent --base {} -m merge", Md5::of(b"hotfix"));
     upgraded.config(&merge, "both").expect("a merge");
     upgraded
         .config("undo public -m merge --yes", "")
         .expect("an undo");
-    upgraded
-        .config("gray promote late", "")
-        .expect_err("the undo has restored the base");
+    upgraded.assert_step_would_revert_hotfix("promote late");
     upgraded.config(&merge, "both").expect("a merge");
     upgraded.config("gray promote late", "").expect("a promotion");
 
