@@ -75,7 +75,8 @@ class Fixture:
     @cached_property
     def node(self) -> Registry:
         """A standalone node without logins. It starts on first use."""
-        node = self.cleanup.enter_context(testkit.Node(self.binary, self.directory / "node", **self.node_settings).start())
+        node = testkit.Node(self.binary, self.directory / "node", **self.node_settings)
+        self.cleanup.enter_context(node.start())
         self.environment |= node.settings
         node.wait_ready()
         node.wait_features()
