@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use engine::settings::{LoadedSettings, Settings};
+use settings::{LoadedSettings, Settings};
 use engine::telemetry;
 use rnacos::server::{Server, Tuning};
 

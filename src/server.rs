@@ -39,7 +39,7 @@ use engine::cluster::PeerServer;
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use engine::settings::{self, Settings};
+use settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.

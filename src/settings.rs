@@ -2,7 +2,7 @@
 
 /// Validated settings for [`Server::start`](crate::server::Server::start).
 #[derive(Clone, Debug)]
-pub struct Settings(pub(crate) engine::settings::Settings);
+pub struct Settings(pub(crate) settings::Settings);
 
 impl Settings {
     /// Returns the default settings with some overrides, each a name and a value from docs/reference/settings.md. The
@@ -11,7 +11,7 @@ impl Settings {
     /// # Errors
     /// A value is invalid. The message lists all invalid values.
     pub fn with(overrides: &[(&str, &str)]) -> anyhow::Result<Settings> {
-        let settings = engine::settings::Settings::with(overrides)?;
+        let settings = settings::Settings::with(overrides)?;
         Ok(Settings(settings))
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use engine::listener::{self, ConnectionStreamKind, Limits};
 use engine::metrics::GrpcMetrics;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 use harness::procfs;
 use rnacos::server::{Server, Tuning};

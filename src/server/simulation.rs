@@ -17,7 +17,7 @@ use super::{Tuning, build_consensus_dependencies, start};
 use crate::service::Services;
 use domain::state::Reader;
 use engine::consensus::simulation::{LogRequests, SimulatedLog};
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// A simulated node. It stops with its runtime.

@@ -21,13 +21,13 @@ const ALERTS_PAGE_PATH: &str = "docs/reference/alerts.md";
 fn generated_tables() -> [(&'static str, &'static str, String); 10] {
     let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [
-        (settings, "settings", engine::settings::settings_markdown()),
+        (settings, "settings", settings::settings_markdown()),
         (
             settings,
             "not-taken",
-            engine::settings::unsupported_variables_markdown(),
+            settings::unsupported_variables_markdown(),
         ),
-        (settings, "nacos", engine::settings::nacos_variables_markdown()),
+        (settings, "nacos", settings::nacos_variables_markdown()),
         (commands, "commands", cli::commands_markdown()),
         (commands, "exit-codes", cli::exit_codes_markdown()),
         (

@@ -22,6 +22,7 @@ const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("grpc", "crates/grpc/src"),
     ("http", "crates/http/src"),
     ("service", "crates/service/src"),
+    ("settings", "crates/settings/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];
@@ -85,8 +86,7 @@ const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
     (
         "std::env::var",
         &[
-            "crates/engine/src/settings.rs",
-            "crates/engine/src/settings/",
+            "crates/settings/src/",
             "crates/cli/src/profile.rs",
             "crates/domain/src/injected_bugs.rs",
             "crates/domain/src/test_timers.rs",

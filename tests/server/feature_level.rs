@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 
 use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX};
-use engine::settings::Settings;
+use settings::Settings;
 use rnacos::server::Tuning;
 
 use support::cluster::{Cluster, Node};

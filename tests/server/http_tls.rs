@@ -304,7 +304,7 @@ fn client_ca_needs_a_decision_about_plaintext_on_both_ports() {
     ];
     let [grpc, http] = PLAINTEXT_ALLOWED;
     for (given, missing) in [(grpc, http), (http, grpc)] {
-        let errors = engine::settings::Settings::with(&[&base[..], &[given]].concat()).expect_err("an error");
+        let errors = settings::Settings::with(&[&base[..], &[given]].concat()).expect_err("an error");
         assert_eq!(
             Vec::from_iter(errors.0.iter().map(|error| &error.name)),
             [missing.0]

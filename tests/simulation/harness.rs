@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use engine::consensus::simulation::LogRequests;
-use engine::settings::Settings;
+use settings::Settings;
 use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};

@@ -22,7 +22,7 @@ use crate::output::{field_or_empty, format_count};
 use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -68,7 +68,7 @@ use self::webhook::WebhookCommand;
 use crate::output::warn;
 use crate::profile;
 use crate::server_selection::ServerSelection;
-use engine::settings::{self, LoadedSettings, SETTINGS, Setting, SettingErrors, parse_interval};
+use settings::{LoadedSettings, SETTINGS, Setting, SettingErrors, parse_interval};
 
 /// The command-line arguments, other than the settings.
 #[derive(Clone, Debug, Parser)]

@@ -18,7 +18,7 @@ use engine::backup::{
     Backup, BackupError, BackupItemCounts, BackupSecrets, EntryWithAuthor, Manifest, PartialBackup,
     VerifiedBackup,
 };
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 /// Path at which administrators can download a backup.

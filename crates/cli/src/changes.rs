@@ -15,7 +15,7 @@ use domain::api::audit::{
 use domain::kinds::{Action, AuditNote, AuditSubject};
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
-use engine::settings::Settings;
+use settings::Settings;
 
 /// API path of the audit log, which only administrators may read.
 const AUDIT_API_PATH: &str = "/v3/console/rnacos/audit";

@@ -13,7 +13,7 @@ use crate::server_selection::connect_address;
 use crate::{Failure, profile, users};
 use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;
-use engine::settings::{self, Settings};
+use settings::Settings;
 
 /// The client that has resolved the names of namespaces. The command continues with its login and its node.
 static KEPT_CLIENT: Mutex<Option<Client>> = Mutex::new(None);

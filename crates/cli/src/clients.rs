@@ -9,7 +9,7 @@ use domain::api::clients::{
     BusyClient, ClusterBusiestClients, ClusterUnauthorizedRequests, UnauthorizedRequestSummary,
 };
 use domain::model::format_date_time;
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Shows the clients that cause the most load across all nodes, or those that are rejected for missing credentials.
 pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> CommandResult {

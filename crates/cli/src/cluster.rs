@@ -18,8 +18,7 @@ pub use crate::arguments::cluster::{ClusterAction, ClusterCommand};
 use crate::server_selection::connect_address;
 use crate::{CommandResult, Exit, Output};
 use domain::model::address;
-use engine::cluster::ClusterToken;
-use engine::settings::{Cluster, Settings};
+use settings::{Cluster, Settings};
 
 /// Result of a successful command.
 #[derive(Debug)]
@@ -112,7 +111,7 @@ fn create_admin_client(command: &ClusterCommand, settings: &Cluster) -> ClusterA
             .cloned()
             .collect(),
     };
-    ClusterAdminClient::new(ClusterToken::for_cli_command(settings), servers)
+    ClusterAdminClient::new(settings.token_for_cli_command(), servers)
 }
 
 /// Returns the exit code for a result.

@@ -36,7 +36,7 @@ use crate::{CommandResult, Context, Failure, Output, approval_column, inheritanc
 use client::{Config, ReleaseOptions};
 use domain::api::configs::FoundConfigJson;
 use domain::model::format_date_time;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {

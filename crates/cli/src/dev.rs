@@ -23,7 +23,7 @@ use engine::error::with_causes;
 use engine::listener::BindError;
 use engine::platform::{HangupSignal, StopSignals};
 use engine::secret_keys::generate_key;
-use engine::settings::{self, Settings};
+use settings::Settings;
 use engine::terminal::{print, print_error};
 
 /// Defaults that differ from those of a normal server. Flags override them.

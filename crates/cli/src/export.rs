@@ -28,7 +28,7 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
 use migration::difference::DifferenceRule;

@@ -17,7 +17,7 @@ use domain::api::sync::{
 };
 use domain::follow::normalize_registry_address;
 use domain::model::without_credentials;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::{print, print_error};
 
 /// The API route for all `follow` subcommands.

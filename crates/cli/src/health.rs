@@ -6,7 +6,7 @@ use crate::arguments::HealthCommand;
 use crate::server_selection::ServerSelection;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Interval between two health checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

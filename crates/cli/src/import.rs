@@ -19,7 +19,7 @@ use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError, Reason};
 use domain::follow::{RegistryId, resembling_registries};
 use domain::model::validate;
-use engine::settings::Settings;
+use settings::Settings;
 use migration::account_batches;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};

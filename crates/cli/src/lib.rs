@@ -62,7 +62,7 @@ use self::output::Output;
 use self::server_selection::ServerSelection;
 use client::ClientError;
 use engine::backup::BackupError;
-use engine::settings::{LoadedSettings, Settings};
+use settings::{LoadedSettings, Settings};
 use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.

@@ -8,7 +8,7 @@ use crate::{CommandResult, Context, Output};
 use domain::api::clients::{CreateLimitParams, CreatedLimitJson, LimitParams, NumberedLimit};
 use domain::api::parameters::Text;
 use domain::model::format_date_time;
-use engine::settings::Settings;
+use settings::Settings;
 
 const LIMITS_API_PATH: &str = "/v3/console/rnacos/limits";
 

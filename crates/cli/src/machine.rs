@@ -6,7 +6,7 @@ use crate::arguments::naming::MachineCommand;
 use crate::output::format_count;
 use crate::{CommandResult, Context, Output};
 use client::ServiceInstance;
-use engine::settings::Settings;
+use settings::Settings;
 
 pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> CommandResult {
     match command {

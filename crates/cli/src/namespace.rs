@@ -16,7 +16,7 @@ use domain::api::configs::SyntaxRulesParams;
 use domain::api::parameters::Text;
 use domain::model::NamespaceId;
 use domain::syntax;
-use engine::settings::Settings;
+use settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
     let writer = async |server, id: &str| Context::open(server, settings)?.check_namespaces(&[id]).await;

@@ -7,7 +7,7 @@ use crate::arguments::names::GivenNames;
 use crate::typo_hints::namespace_has_data;
 use crate::{Context, Failure, Output};
 use client::{Client, ClientError, Namespace, Reason};
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Returns the command with the ID of each namespace, and with the parts of a full config name in their arguments.
 ///

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use domain::model::nearest_name;
 use engine::platform::{self, HOME_VARIABLE};
-use engine::settings::{parse_boolean, parse_env_file};
+use settings::{parse_boolean, parse_env_file};
 
 /// The profile directory: `$XDG_CONFIG_HOME/rnacos`, or else `~/.config/rnacos`.
 fn profile_dir() -> Option<PathBuf> {

@@ -15,7 +15,7 @@ use domain::api::releases::SecretRelease;
 use domain::secret::listing::ListedSecret;
 use engine::clock;
 use engine::secret_keys::generate_key;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> CommandResult {

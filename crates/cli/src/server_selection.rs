@@ -9,7 +9,7 @@ use crate::output::warn;
 use crate::{Failure, profile};
 use domain::model::nearest_name;
 use engine::local_command::LocalNode;
-use engine::settings::{self, CLI_VARIABLES, Settings};
+use settings::{CLI_VARIABLES, Settings};
 
 const DATA_DIR_SETTINGS: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
 const HTTP_PORT_SETTINGS: [&str; 1] = ["RNACOS_HTTP_PORT"];

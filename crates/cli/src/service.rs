@@ -10,7 +10,7 @@ use crate::output::warn;
 use crate::{CommandResult, Context, Failure, Output, callers, inheritance, typo_hints, watch};
 use client::{Address, ClientError, Instance};
 use domain::model::address;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 /// How often, and at which interval, the removal of an ephemeral instance is checked.

@@ -7,7 +7,7 @@ use crate::output::{parse_response, result_json};
 use crate::{CommandResult, Context, Failure, Output};
 use client::ClientError;
 use domain::api::access::{CreateTokenParams, CreatedApiTokenJson, ListedApiToken, TokenParams};
-use engine::settings::Settings;
+use settings::Settings;
 
 pub(crate) const TOKENS_API_PATH: &str = "/v3/console/rnacos/access/tokens";
 

@@ -21,7 +21,7 @@ use engine::clock;
 use engine::local_command::{
     self, LocalCommand, LocalNode, LocalResponse, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX,
 };
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Timeout for the node's response. It allows time for a quorum to commit the change.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);

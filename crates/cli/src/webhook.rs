@@ -12,7 +12,7 @@ use domain::api::webhooks::{
     CreateWebhookParams, CreatedWebhookJson, HookStatus, ReceiverResponse, ResumeWebhookParams,
     UpdateWebhookParams, WebhookParams, WebhookSettingParams,
 };
-use engine::settings::Settings;
+use settings::Settings;
 
 const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
 

@@ -7,7 +7,7 @@ use crate::output::{format_table, parse_response, sanitize_line, text_or_dash};
 use crate::{CommandResult, Context, Output};
 use domain::api::access::{CallerJson, CallerKind};
 use domain::model::format_date_time;
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Shows who the server takes the command for, and what that client may do.
 pub(super) async fn run(server: &ConnectionArgs, settings: &Settings) -> CommandResult {

@@ -19,7 +19,6 @@ use domain::model::address;
 use domain::naming::Host;
 use engine::dns_zone::{Lookup, ResponseBuffers, Transport, Zone};
 use engine::metrics::{self, DnsOutcome};
-use engine::settings;
 use engine::shutdown::Shutdown;
 use rnacos_service::Services;
 use rnacos_service::base::failure_log::FailureLog;

@@ -1,6 +1,6 @@
-//! The runtime below the service layer: the raft event loop, peer connections, the service registry, push
-//! notifications, and shared infrastructure such as settings, logging and TLS. This crate does not interpret client
-//! requests. docs/internals/architecture.md describes the modules and their allowed dependencies.
+//! Runs a node: the Raft event loop, peer connections, the service registry and push notifications, with the sockets,
+//! TLS and logging that they need. This crate does not interpret client requests or read settings.
+//! docs/internals/architecture.md describes the modules and their allowed dependencies.
 
 pub mod atomic_file;
 pub mod backup;
@@ -24,7 +24,6 @@ pub mod priority_tasks;
 pub mod probe;
 pub mod push;
 pub mod secret_keys;
-pub mod settings;
 pub mod shared_json;
 pub mod shutdown;
 pub mod telemetry;

@@ -8,6 +8,7 @@
 //! blocked pipe, so the process would never exit.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -19,14 +20,31 @@ use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
-use crate::settings::LogFormat;
-
 /// Maximum number of lines in the queue. Additional lines are dropped and counted.
 const QUEUE_LINES_MAX: usize = 8_192;
 /// Maximum number of modules whose level is changed while the server runs.
 const LOG_LEVEL_OVERRIDES_MAX: usize = 256;
 /// How long [`Guard`] waits for the remaining lines at process exit.
 const FLUSH_WAIT: Duration = Duration::from_millis(500);
+
+/// Format of log lines.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LogFormat {
+    /// Human-readable text.
+    #[default]
+    Text,
+    /// One JSON object per line.
+    Json,
+}
+
+impl fmt::Display for LogFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            LogFormat::Text => "text",
+            LogFormat::Json => "json",
+        })
+    }
+}
 
 /// Starts logging to standard error. Lines that cannot be written are dropped.
 ///

@@ -7,7 +7,7 @@ use super::request::Request;
 use super::routes::{Call, Policy, RequiredData, Route, RouteAccess, Verb};
 use super::{guard, request_names};
 use engine::error::Result;
-use engine::settings::Consistency;
+use settings::Consistency;
 use rnacos_service::Services;
 
 /// Parameters that turn a `/v1/cs/configs` request into a bulk operation, which depends on this node's local

@@ -33,7 +33,7 @@ use self::single_flight::SingleFlight;
 use crate::SetupError;
 use domain::access::ExternalLogin;
 use engine::clock;
-use engine::settings::Ldap;
+use settings::Ldap;
 
 /// Timeout of a login, including any waiting.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);

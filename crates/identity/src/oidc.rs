@@ -34,7 +34,7 @@ use self::token::{Claims, UnverifiedToken, find_claim, string_values};
 use crate::SetupError;
 use domain::access::{Account, ExternalLogin, ExternalUser, constant_time_eq};
 use engine::clock;
-use engine::settings::{self, Oidc, Proxy};
+use settings::{Oidc, Proxy};
 
 /// Maximum number of cached application tokens. Beyond it the cache is cleared.
 const CACHED_TOKENS_MAX: usize = 10_000;

@@ -59,7 +59,7 @@ use domain::access::{
 use domain::state::Reader;
 use engine::clock;
 use engine::secret_keys::KeyRing;
-use engine::settings::{self, AuthMode, Exposure};
+use settings::{AuthMode, Exposure};
 use engine::tls::Reloadable;
 use login_history::LoginHistory;
 use login_limiter::LoginFailureLimiter;

@@ -19,7 +19,6 @@ use engine::backup::Manifest;
 use engine::clock;
 use engine::discovery::Discovery;
 use engine::metrics::{MetricsWriter, names};
-use engine::settings;
 
 /// Timeout for confirming with a quorum that this node is up to date.
 const READ_BARRIER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -58,7 +58,6 @@ use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
-use engine::settings;
 use engine::shutdown::Shutdown;
 
 /// Maximum length of `src_user` and the list of beta addresses, in characters.

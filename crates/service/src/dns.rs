@@ -11,7 +11,6 @@ use domain::naming::{DnsLookupResult, DnsNameError, Registry};
 use engine::discovery;
 use engine::dns_zone::Lookup;
 use engine::metrics;
-use engine::settings;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of listed DNS name conflicts (services whose names differ only in case).

@@ -36,7 +36,7 @@ use super::follow::{RegistryAddress, SyncDependencies};
 use domain::model::{NamespaceId, Reason, validate};
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
-use engine::settings::HealthChecks;
+use settings::HealthChecks;
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;

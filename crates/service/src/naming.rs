@@ -38,7 +38,7 @@ use engine::capacity::MemoryBudget;
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
 pub use engine::discovery::{ResponseFormat, ResponseLookup, instance_id};
 use engine::error::{Error, NamingRejection, Result};
-use engine::settings::{self, HealthChecks};
+use settings::HealthChecks;
 
 /// The name of a service as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]

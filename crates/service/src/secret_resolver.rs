@@ -26,7 +26,7 @@ use domain::state::Reader;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
 use engine::secret_keys::KeyRing;
-use engine::settings::CONTENT_BYTES_MAX;
+use settings::CONTENT_BYTES_MAX;
 use engine::tls::Reloadable;
 
 /// Maximum number of cached MD5s. A full cache is cleared.

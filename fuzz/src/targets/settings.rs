@@ -1,4 +1,4 @@
-//! `engine::settings`: settings files with any content.
+//! `settings`: settings files with any content.
 //!
 //! * The file is accepted, or an error lists every problem and names the lines that cannot be parsed.
 //! * The result depends only on the file content.
@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use engine::settings::{LoadedSettings, SettingErrors, read};
+use settings::{LoadedSettings, SettingErrors, read};
 
 /// Checks that parsing a settings file is deterministic and that secrets are not printed.
 pub fn check(data: &[u8]) {

@@ -25,7 +25,7 @@ use engine::cluster::{
 };
 use engine::error::with_causes;
 use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
-use engine::settings::{self, Settings};
+use settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// Timeout for the connection and handshake with one node.

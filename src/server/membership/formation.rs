@@ -20,7 +20,7 @@ use engine::cluster::{
 };
 use engine::error::with_causes;
 use engine::platform;
-use engine::settings::{self, Exposure, Settings};
+use settings::{Exposure, Settings};
 
 /// How long a bootstrapping node with a cluster token waits for connections from members of an existing cluster that
 /// list it. Members try to connect to an unreachable member at least once a second.

@@ -14,7 +14,7 @@ use engine::cluster::{
 };
 use engine::consensus;
 use engine::discovery::{Discovery, DiscoveryLinkService};
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// Connections with the other nodes.

@@ -26,7 +26,6 @@ use engine::cluster::{
     LocalIdentity, PeerIdentity, PeerService, ReplicaState, StatusReport, boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
-use engine::settings;
 
 /// Maximum number of nodes whose feature level is remembered before they become members. A cluster has at most 64
 /// members.

@@ -19,10 +19,9 @@ use crate::server::{Tuning, start};
 use crate::service::Services;
 use crate::service::base::readiness::OwnState;
 use domain::state::{Reader, State};
-use engine::cluster::ClusterToken;
 use engine::consensus::simulation::{LogRequests, SimulatedLog, SimulatedLogParams};
 use engine::listener::{ConnectionStreamKind, Limits, ListenerState};
-use engine::settings::{Exposure, Settings};
+use settings::{Exposure, Settings};
 use engine::shutdown::Shutdown;
 
 /// What a member keeps while it is stopped. The database stays open, because the simulated log is not stored in it.
@@ -86,7 +85,7 @@ impl SimulatedMember {
             let MemberStorage { opened, reader, .. } = &storage;
             let mut settings = storage.settings.clone();
             let (ports, _listener) = Ports::open(&mut settings).await?;
-            let token = ClusterToken::for_node(&settings.cluster);
+            let token = settings.cluster.token_for_node();
             let connections = PeerConnections::new(&settings, token, opened, &tuning, &stopping)?;
             let observers = Observers::open(opened.identity.id, &settings, reader, &ports.capacity).await?;
             let peer_server = connections.connect(&observers.discovery);

@@ -12,7 +12,7 @@ use domain::access::{DirectoryEdit, PasswordHash};
 use domain::state::{Author, Command, Outcome};
 use engine::clock;
 use engine::consensus::Handle;
-use engine::settings::Exposure;
+use settings::Exposure;
 
 /// Interval between checks until the token secret and the first administrator exist.
 pub(super) const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 
 use crate::server::run_blocking;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 use engine::tls::{Files, Protocol, Tls};
 

@@ -16,7 +16,7 @@ use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::ClusterToken;
 use engine::listener::Listener;
-use engine::settings::{Exposure, Settings};
+use settings::{Exposure, Settings};
 
 /// Timeout for the lock on the data directory to be released after the server has stopped. This usually takes
 /// milliseconds.

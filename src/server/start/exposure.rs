@@ -11,7 +11,7 @@ use crate::server::run_blocking;
 use crate::service::base::readiness::{OwnState, Readiness};
 use domain::state::Reader;
 use engine::cluster::NodeDescription;
-use engine::settings::{Exposure, Settings, choice_required_message};
+use settings::{Exposure, Settings, choice_required_message};
 
 const SWITCH_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 

@@ -4,7 +4,7 @@ use anyhow::Context as _;
 
 use crate::server::run_blocking;
 use crate::service::access::external_accounts::ExternalAuthenticator;
-use engine::settings::{ExternalAuth, Proxy};
+use settings::{ExternalAuth, Proxy};
 
 /// Sets up SSO and LDAP login, and reads the files that their settings name.
 ///

@@ -15,7 +15,7 @@ use super::newer_database;
 use super::wiring::ServiceBuildContext;
 use crate::server::run_blocking;
 use crate::service::Services;
-use engine::settings::{DataLocation, Storage};
+use settings::{DataLocation, Storage};
 
 const MARKER_FILE: &str = "importing";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

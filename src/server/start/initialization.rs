@@ -7,7 +7,7 @@ use super::{data_dir, exposure};
 use crate::server::run_blocking;
 use engine::cluster::ClusterToken;
 use engine::listener::Listener;
-use engine::settings::{Exposure, Settings};
+use settings::{Exposure, Settings};
 
 /// A node whose data directory belongs to a cluster.
 pub(crate) struct InitializedNode {
@@ -45,7 +45,7 @@ async fn initialize_as(
         drop(listener);
         match ports.stay_in_maintenance().await {}
     }
-    let token = ClusterToken::for_node(&settings.cluster);
+    let token = settings.cluster.token_for_node();
     let forming = data_dir::bootstrap_or_join(&settings, &token, listener, feature_level, &ports.startup);
     let (dir, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
     Ok(InitializedNode {

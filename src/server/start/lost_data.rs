@@ -13,7 +13,7 @@ use crate::server::run_blocking;
 use crate::server::tasks::backups::backup_paths;
 use domain::model::format_date_time;
 use engine::backup::Manifest;
-use engine::settings::Storage;
+use settings::Storage;
 
 /// Whether other nodes must assume that this one has backups. A directory that cannot be read may have some.
 pub(crate) async fn may_have_backups(settings: &Storage) -> bool {

@@ -13,7 +13,7 @@ use crate::service::cluster::notices::Notice;
 use crate::service::imports::UnimportedChanges;
 use domain::state::FEATURE_LEVEL_FLOOR;
 use engine::clock;
-use engine::settings::{DataLocation, InitialData};
+use settings::{DataLocation, InitialData};
 
 /// How long a starting node waits for its own election. Without one, as on a full disk, it starts without the comparison.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);

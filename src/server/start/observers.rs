@@ -26,7 +26,7 @@ use engine::capacity::Capacity;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::push::{ConfigPush, NamingPush, UdpPush};
-use engine::settings::{Naming, Settings};
+use settings::{Naming, Settings};
 use engine::shutdown::Shutdown;
 
 /// The components that observe the replicated state or the registry.

@@ -15,7 +15,7 @@ use engine::capacity::Capacity;
 use engine::listener::{BindError, Limits, Listener, maximize_backlog};
 use engine::open_files::FileDescriptorBudget;
 use engine::secret_keys::{self, KeyRing};
-use engine::settings::{Network, Settings};
+use settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 use engine::tls::Reloadable;
 use rnacos_dns::DnsServer;

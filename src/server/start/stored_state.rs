@@ -11,7 +11,7 @@ use crate::service::base::readiness::OwnState;
 use crate::service::cluster::Cluster;
 use domain::access::DirectoryEdit;
 use domain::state::{Command, Envelope, Reader};
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Maximum size of the log entries that are in memory at a time while the log is searched.
 const BATCH_BYTES_MAX: usize = 4 << 20;

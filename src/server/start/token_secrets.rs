@@ -16,7 +16,6 @@ use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::secret_keys::KeyRing;
-use engine::settings;
 use engine::tls::Reloadable;
 
 /// Interval between checks of the token secrets in normal operation.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::service::access::setup_code::SETUP_CODE_RENEWAL_MS;
 use crate::service::access::{Access, ApiArea};
 use engine::clock;
-use engine::settings::Exposure;
+use settings::Exposure;
 
 /// Interval between checks whether the setup code must be renewed.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);

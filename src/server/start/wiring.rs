@@ -53,7 +53,7 @@ use crate::service::{MigrationServices, NamingServices, OperationalServices, Ser
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::probe::AddressGuard;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 use storage::WriterMetrics;
 

@@ -19,7 +19,7 @@ use crate::service::base::wall_clock::WallClock;
 use domain::model::format_date_time;
 use engine::backup::{Backup, BackupScope, Manifest, PartialBackup, VerifiedBackup};
 use engine::clock;
-use engine::settings::Backups as Plan;
+use settings::Backups as Plan;
 
 /// Interval between checks for a due backup.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

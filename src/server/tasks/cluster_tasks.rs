@@ -11,7 +11,7 @@ use crate::server::membership::removal_detection::{self, Removal};
 use crate::server::membership::{address_change, feature_level};
 use domain::state::Reader;
 use engine::consensus::Handle;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// Starts the cluster's background tasks, which stop on the shutdown signal `node`. Returns a receiver that

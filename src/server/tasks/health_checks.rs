@@ -12,7 +12,7 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::probe::{AddressGuard, AllowedChecks, InstanceKey, ProbeRunner, ProbeRunnerParams, Prober};
-use engine::settings::{HealthChecks, Naming};
+use settings::{HealthChecks, Naming};
 
 /// Timeout for applying a health check result through Raft. When it expires, the next check reports the
 /// result again.

@@ -9,7 +9,7 @@ use crate::server::start::ports::Ports;
 use crate::service::access::Access;
 use engine::error::Error;
 use engine::local_command::{DirectoryWatcher, LocalCommand, LocalResponse, NodeAddress};
-use engine::settings::Settings;
+use settings::Settings;
 
 /// Retry delay after a request from a local CLI command could not be executed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -16,7 +16,7 @@ use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
-use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
+use settings::{AUDIT_DAYS_DEFAULT, Settings};
 
 /// Age after which history rows are removed (docs/reference/limits.md, "Names and sizes").
 const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;

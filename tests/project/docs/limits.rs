@@ -20,7 +20,7 @@ pub(super) const TABLES: &[(&str, &str, &str)] = &[
 const HTTP_LIMITS_TEMPLATE: &str = "\
 | Item | Limit | When exceeded |
 |---|---|---|
-| config | `RNACOS_CONFIG_MAX_CONTENT`, at most {crates/engine/src/settings CONTENT_BYTES_MAX} | 400 |
+| config | `RNACOS_CONFIG_MAX_CONTENT`, at most {crates/settings/src/lib CONTENT_BYTES_MAX} | 400 |
 | request body; import file | {crates/http/src/server/limits BODY_BYTES_MAX}; {crates/http/src/server/limits UPLOAD_BYTES_MAX} | 413 |
 | concurrent imports over {crates/http/src/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {crates/http/src/server/limits UPLOADS_MAX} | 503 |
 | free space for such an import | twice the file, and {crates/service/src/base/node FREE_BYTES_MIN} | 507 |
@@ -75,7 +75,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | namespaces in a chain of parents; descendants of a namespace | {crates/domain/src/namespace/links CHAIN_LENGTH_MAX}; {crates/domain/src/namespace/links DESCENDANTS_MAX} |
 | gray versions of a config | {crates/domain/src/config/gray GRAY_VERSIONS_MAX} |
 | secret name | {crates/domain/src/secret NAME_LENGTH_MAX} characters: letters, digits, `_`, `-`, `.` |
-| value of a secret | {crates/domain/src/secret VALUE_BYTES_MAX}; content with the values of its secrets, {crates/engine/src/settings CONTENT_BYTES_MAX} |
+| value of a secret | {crates/domain/src/secret VALUE_BYTES_MAX}; content with the values of its secrets, {crates/settings/src/lib CONTENT_BYTES_MAX} |
 | secrets of a config | {crates/domain/src/secret SECRETS_PER_CONFIG_MAX} |
 | versions of a secret | the newest {crates/domain/src/secret RETAINED_RECENT_VERSIONS}, and those that are released or pinned; {crates/domain/src/secret VERSIONS_MAX} in total |
 | key file for secrets | {crates/engine/src/secret_keys FILE_BYTES_MAX} |

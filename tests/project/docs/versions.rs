@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use engine::settings::SETTINGS;
+use settings::SETTINGS;
 use serde_json::Value;
 
 use super::pages::{headings, read, text_files};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use domain::follow::SyncKeyRange;
 use domain::model::PageRequest;
-use engine::settings::Settings;
+use settings::Settings;
 use http::Method;
 use rand::RngExt as _;
 use rand::rngs::StdRng;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use domain::ai::promotion::SummaryVersions;
-use engine::settings::Settings;
+use settings::Settings;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use domain::access::{DirectoryEdit, PasswordHash};
 use domain::config::percent_rule::PercentRule;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Command, Outcome};
-use engine::settings::Settings;
+use settings::Settings;
 use http::{Request, Response};
 use rnacos::server::simulation::SimulatedNode;
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::listener::{ConnectionStreamKind, Limits, ListenerState};
-use engine::settings::Settings;
+use settings::Settings;
 use engine::shutdown::Shutdown;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, ClusterView, Failure};
 use engine::consensus::NodeStatus;
-use engine::settings::Settings;
+use settings::Settings;
 use raft::{Index, NodeId};
 use rnacos::server::Tuning;
 use tempfile::TempDir;

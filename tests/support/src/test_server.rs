@@ -7,7 +7,7 @@ use crate::http::{HttpResponse, Request, exchange, request};
 use crate::wait::{wait_until, with_timeout};
 use domain::state::FEATURE_LEVEL_MAX;
 use engine::local_command::{LocalCommand, LocalResponse};
-use engine::settings::Settings;
+use settings::Settings;
 use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;

@@ -16,7 +16,7 @@ use client::{ClientError, ReleaseOptions, ReleaseResult};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::ai::{JsonObject, mcp, string_field, summary};
 use domain::model::{NamespaceId, validate};
-use engine::settings::Settings;
+use settings::Settings;
 
 /// A version of an MCP server or an agent, read from a file.
 struct McpOrAgentVersion {

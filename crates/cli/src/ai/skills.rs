@@ -10,7 +10,7 @@ use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::ReleaseResult;
 use domain::ai::skill::{self, Files, InvalidSkill, Skill};
 use domain::ai::version::Version;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use engine::settings::parse_host_port;
+use settings::parse_host_port;
 
 /// `rnacos cluster …`
 #[derive(Clone, Debug, PartialEq, Eq, Args)]

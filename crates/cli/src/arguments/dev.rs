@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 
-use engine::settings::InitialData;
+use settings::InitialData;
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DevCommand {

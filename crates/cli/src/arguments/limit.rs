@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::server::ConnectionArgs;
-use engine::settings::parse_interval;
+use settings::parse_interval;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum LimitCommand {

@@ -6,7 +6,7 @@ use clap::{ArgGroup, Args, Subcommand};
 
 use super::config::NamespacedGroup;
 use super::server::ConnectionArgs;
-use engine::settings::{parse_host_port, parse_interval};
+use settings::{parse_host_port, parse_interval};
 
 /// The key of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]

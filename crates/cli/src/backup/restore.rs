@@ -11,7 +11,7 @@ use domain::ai::entries::EntryPart;
 use domain::model::{NamespaceId, OptionalAttribute, format_date_time};
 use domain::state::backup::Activity;
 use engine::backup::Backup;
-use engine::settings::{Exposure, Settings};
+use settings::{Exposure, Settings};
 use engine::terminal::print_error;
 
 pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> CommandResult {

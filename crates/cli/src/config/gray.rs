@@ -13,7 +13,7 @@ use crate::{CommandResult, Context, Failure, Output};
 use client::{ClientError, GrayStepResult, ReleaseOptions, RunningGrayRelease};
 use domain::model::format_date_time;
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 
 pub(super) async fn run(command: &GrayCommand, settings: &Settings) -> CommandResult {

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::Failure;
 use domain::model::Md5;
 use domain::model::text::decode_text;
-use engine::settings::CONTENT_BYTES_MAX;
+use settings::CONTENT_BYTES_MAX;
 
 /// Maximum file size, equal to the largest config that a server accepts.
 const FILE_BYTES_MAX: u64 = CONTENT_BYTES_MAX;

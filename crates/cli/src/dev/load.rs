@@ -4,7 +4,7 @@ use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOption
 use crate::arguments::server::ConnectionArgs;
 use crate::output::warn;
 use crate::{Context, Exit, Failure, config, import};
-use engine::settings::{DataLocation, InitialData, Settings};
+use settings::{DataLocation, InitialData, Settings};
 use migration::source::PathKind;
 
 pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), Failure> {

@@ -18,7 +18,7 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use engine::backup::Backup;
 use engine::clock;
-use engine::settings::Settings;
+use settings::Settings;
 use engine::terminal::print_error;
 use migration::item::SourceEvent;
 use migration::live_server::read_data_missing_from_backup;

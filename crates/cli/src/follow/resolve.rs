@@ -12,7 +12,7 @@ use domain::api::sync::{
     ResolveParams, UndecidedItem, UndecidedItemParams, UndecidedListParams, UndecidedVersions,
 };
 use domain::model::without_credentials;
-use engine::settings::Settings;
+use settings::Settings;
 
 const UNDECIDED_API_PATH: &str = "/v3/console/rnacos/follow/undecided";
 const VERSIONS_API_PATH: &str = "/v3/console/rnacos/follow/versions";

@@ -14,7 +14,7 @@ use domain::proposal::EMERGENCY_ROLE;
 use engine::local_command::{
     ACCESS_REMAINS_MESSAGE, LocalCommand, LocalResponse, new_role_warning, resource_warning,
 };
-use engine::settings::Settings;
+use settings::Settings;
 
 const USERS_PATH: &str = "/v3/auth/user";
 const ROLES_PATH: &str = "/v3/auth/role";

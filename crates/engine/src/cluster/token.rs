@@ -17,7 +17,6 @@ use rand::Rng;
 use sha2::Sha256;
 
 use super::resolver::PeerResolver;
-use crate::settings;
 use crate::tls::peer::{ChannelBinding, PeerTls};
 
 /// Random number that each of the two nodes generates for a single handshake.
@@ -54,24 +53,22 @@ impl ClusterToken {
         }
     }
 
-    /// Creates a node's token from the settings.
-    pub fn for_node(settings: &settings::Cluster) -> ClusterToken {
-        let text = settings.token.as_ref().map(settings::Secret::expose);
-        if text.is_some_and(looks_like_invalid_token_list) {
+    /// Creates a node's token, and warns about a list that is treated as a single token.
+    pub fn for_node(text: &str, tls: Option<PeerTls>) -> ClusterToken {
+        if looks_like_invalid_token_list(text) {
             tracing::warn!(
                 "RNACOS_CLUSTER_TOKEN contains a comma but is used as a single secret: a list such as NEW,OLD may have \
                  at most {LISTED_TOKENS_MAX} secrets, each with at least {LISTED_TOKEN_BYTES_MIN} characters"
             );
         }
-        ClusterToken::for_cli_command(settings)
+        ClusterToken::for_cli_command(text, tls)
     }
 
-    /// Creates the token of a CLI command from the settings.
-    pub fn for_cli_command(settings: &settings::Cluster) -> ClusterToken {
-        let text = settings.token.as_ref().map(settings::Secret::expose);
+    /// Creates the token of a CLI command.
+    pub fn for_cli_command(text: &str, tls: Option<PeerTls>) -> ClusterToken {
         ClusterToken {
-            tls: settings.peer_tls,
-            ..ClusterToken::new(text.unwrap_or_default())
+            tls,
+            ..ClusterToken::new(text)
         }
     }
 

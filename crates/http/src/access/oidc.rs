@@ -14,7 +14,7 @@ use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
 use crate::{cookie, guard};
 use engine::error::{Error, Result};
-use engine::settings::CALLBACK_PATHS;
+use settings::CALLBACK_PATHS;
 use rnacos_service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
 
 #[rustfmt::skip]

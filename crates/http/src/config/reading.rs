@@ -17,7 +17,7 @@ use domain::api::links::SOURCE_HEADER;
 use domain::config::{Client, ClientLabels, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
-use engine::settings::Consistency;
+use settings::Consistency;
 use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 use rnacos_service::Services;
 use rnacos_service::access::Identity;

@@ -9,7 +9,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use client::http::{Tls, open_socket};
 use engine::error::with_causes;
-use engine::settings::LdapUrl;
+use settings::LdapUrl;
 
 /// Timeout for connecting to one LDAP server, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

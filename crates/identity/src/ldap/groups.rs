@@ -18,7 +18,6 @@ use super::connection::{
 };
 use super::dn::{Dn, domain_components};
 use crate::SetupError;
-use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
 

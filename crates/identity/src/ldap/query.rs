@@ -26,7 +26,7 @@ use crate::SetupError;
 use client::http::{Tls, TlsFiles, first_successful_attempt};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
 use engine::clock;
-use engine::settings::{self, LdapLogin, LdapUrl};
+use settings::{LdapLogin, LdapUrl};
 
 /// Maximum number of concurrent LDAP queries, since the LDAP server is shared by an entire organisation.
 const CONCURRENT_LDAP_QUERIES_MAX: usize = 16;

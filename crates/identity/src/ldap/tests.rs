@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use super::*;
-use engine::settings::Settings;
+use settings::Settings;
 use standalone::mock_ldap::{
     BASE_DN, BIND_DN, MockEntry, MockLdapServer, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD,
 };

@@ -14,7 +14,7 @@ use super::cache::CachedDocument;
 use super::keys::SigningKeys;
 use super::transport::Transport;
 use client::http::{Tls, TlsFiles};
-use engine::settings::{self, Oidc, Proxy, StoredSecret};
+use settings::{Oidc, Proxy, StoredSecret};
 
 /// Error codes for a wrong client ID or secret, from RFC 6749, Keycloak and GitHub.
 const INVALID_CLIENT_ERROR_CODES: [&str; 3] = [

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::flow::CLOCK_SKEW_S;
 use super::*;
-use engine::settings::Settings;
+use settings::Settings;
 use standalone::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider, ProviderBehavior};
 
 const KEY: FlowKey = [7; 32];

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::provider::{ProviderResult, sanitize_for_log};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
-use engine::settings::Proxy;
+use settings::Proxy;
 
 /// Timeout for a request, including the entire response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

@@ -17,7 +17,7 @@ use domain::model::{Page, PageRequest};
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings::{self, ExternalAuth};
+use settings::ExternalAuth;
 use engine::shutdown::Shutdown;
 
 /// Default name of the first administrator, as in Nacos.

@@ -26,7 +26,6 @@ use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP
 use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings;
 
 /// Maximum number of unlinked accounts that a node tracks; the oldest is evicted.
 const UNLINKED_ACCOUNTS_MAX: usize = 1_000;

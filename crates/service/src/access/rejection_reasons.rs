@@ -2,7 +2,7 @@
 
 use super::{Access, AccessDenied, Credentials, Identity};
 use domain::access::{Claims, TokenError};
-use engine::settings::AuthMode;
+use settings::AuthMode;
 
 impl Credentials<'_> {
     /// Whether they contain a login token of this cluster, even one that has expired or was revoked.

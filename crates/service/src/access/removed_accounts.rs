@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use engine::clock;
-use engine::settings::Secret;
+use settings::Secret;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 

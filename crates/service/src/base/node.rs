@@ -11,7 +11,7 @@ use domain::model::{Subnet, address};
 use engine::capacity::RequestBudgets;
 use engine::clock;
 use engine::cluster::Identity;
-use engine::settings::{Exposure, Network, Settings};
+use settings::{Exposure, Network, Settings};
 
 /// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::notices::Notice;
 use crate::access::api_tokens::ListedApiToken;
 use crate::access::{Access, ApiArea};
-use engine::settings::{AuthMode, Settings};
+use settings::{AuthMode, Settings};
 
 /// Collects the notices about access control on this node.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings::ClientAuthentication;
+use settings::ClientAuthentication;
 
 /// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
 /// milliseconds.

@@ -36,7 +36,7 @@ use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtInde
 use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, ReplicaState};
 use engine::metrics::{MetricsWriter, names};
-use engine::settings::{ClientAuthentication, Exposure};
+use settings::{ClientAuthentication, Exposure};
 
 /// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);

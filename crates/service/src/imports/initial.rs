@@ -10,7 +10,7 @@ use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
 use domain::state::Outcome as StateOutcome;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
-use engine::settings::{InitialData, Secret};
+use settings::{InitialData, Secret};
 use migration::report::Report;
 
 impl ImportJobs {

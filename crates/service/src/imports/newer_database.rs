@@ -11,7 +11,7 @@ use domain::model::{ConfigKey, Md5};
 use domain::state::Reader;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
-use engine::settings::InitialData;
+use settings::InitialData;
 use migration::item::ItemName;
 use migration::report::Report;
 

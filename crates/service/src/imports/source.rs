@@ -14,7 +14,7 @@ use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
 use engine::cluster::BoxFuture;
-use engine::settings::{DataLocation, InitialData};
+use settings::{DataLocation, InitialData};
 use migration::administrators::source_administrators;
 use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
@@ -48,7 +48,7 @@ enum ImportSourceKind {
     /// Initial data on this machine, and the namespace for it.
     Path(PathBuf, String, DumpOptions),
     #[cfg(feature = "mysql")]
-    Mysql(engine::settings::Secret, DumpOptions),
+    Mysql(settings::Secret, DumpOptions),
 }
 
 type OpenUpload = Arc<dyn Fn() -> Box<dyn Read + Send> + Send + Sync>;

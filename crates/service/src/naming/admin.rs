@@ -20,7 +20,7 @@ use domain::naming::{
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
 use engine::error::{Error, NamingRejection, Result};
-use engine::settings::HealthChecks;
+use settings::HealthChecks;
 
 /// Maximum length of the JSON of a selector or a health checker, in bytes.
 const JSON_BYTES_MAX: usize = 4_096;

@@ -15,7 +15,7 @@ use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 pub use domain::api::webhooks::ReceiverResponse;
 use engine::clock;
 use engine::probe::AddressGuard;
-use engine::settings::Proxy;
+use settings::Proxy;
 
 /// Timeout for a request, including its response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -233,7 +233,7 @@ mod tests {
         ];
         let egress = EgressSettings {
             guard: AddressGuard::default(),
-            proxy: engine::settings::Settings::with(&settings)
+            proxy: settings::Settings::with(&settings)
                 .expect("settings")
                 .operation
                 .proxy(),

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use super::{AttachedRaftCore, PeerHandler};
 use engine::cluster::{ExpectedPeer, Identity, NodeDescription};
-use engine::settings::Exposure;
+use settings::Exposure;
 
 /// A cluster has at most 64 members.
 const ADDRESSES_MAX: usize = 64;

@@ -244,8 +244,8 @@ async fn closed_connection_is_temporary_and_causes_no_attempt_in_plaintext() {
             sender.send(stream.read_u8().await.unwrap()).await.unwrap();
         }
     });
-    let settings = crate::settings::Settings::with(&[]).unwrap().cluster;
-    let credentials = operator_credentials(ClusterToken::for_cli_command(&settings));
+    let tls = crate::tls::peer::PeerTls { required: false };
+    let credentials = operator_credentials(ClusterToken::for_cli_command("", Some(tls)));
 
     for _ in 0..3 {
         let connecting = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT);

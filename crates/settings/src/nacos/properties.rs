@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use encoding_rs::{UTF_8, WINDOWS_1252};
 use java_properties::PropertiesIter;
 
-use crate::settings::Sources;
-use crate::settings::env_file::NUL_CHARACTERS_MESSAGE;
+use crate::Sources;
+use crate::env_file::NUL_CHARACTERS_MESSAGE;
 
 /// The files that Nacos reads, in order of precedence. Images before 2.2 have the first.
 const FILES: [&str; 2] = ["init.d/custom.properties", "conf/application.properties"];
@@ -36,7 +36,7 @@ const DATABASE_URL: &str = "jdbc:mysql://${MYSQL_SERVICE_HOST}:${MYSQL_SERVICE_P
 /// Maximum number of placeholders that are expanded for one property. They can form a cycle.
 const EXPANSIONS_MAX: usize = 64;
 
-pub(in crate::settings) type ReadFile<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
+pub(crate) type ReadFile<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
 
 /// The value of a property, and where it was set.
 #[derive(Clone, Debug)]

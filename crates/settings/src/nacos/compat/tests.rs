@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 
-use crate::settings::{AuthMode, DataLocation, LoadedSettings, read};
+use crate::{AuthMode, DataLocation, LoadedSettings, read};
 
 const VOLUME: (&str, &str) = ("mountinfo", "1 0 0:1 / / rw\n2 1 8:1 /a /home/nacos/data rw");
 

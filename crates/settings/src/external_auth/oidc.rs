@@ -1,7 +1,7 @@
 //! Settings of the identity provider.
 
 use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
-use crate::settings::{Sources, value_parsers};
+use crate::{Sources, value_parsers};
 
 const ISSUER_SETTING: &str = "RNACOS_OIDC_ISSUER";
 const OIDC_CLIENT_ID_SETTING: &str = "RNACOS_OIDC_CLIENT_ID";

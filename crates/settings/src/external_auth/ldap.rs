@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::{
     GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret,
 };
-use crate::settings::{Sources, value_parsers};
+use crate::{Sources, value_parsers};
 
 const LDAP_ENABLE_SETTING: &str = "RNACOS_LDAP_ENABLE";
 const LDAP_URL_SETTING: &str = "RNACOS_LDAP_URL";

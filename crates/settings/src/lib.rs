@@ -47,7 +47,9 @@ use self::persistent_volume_check::VolumeProblem;
 pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, SettingError, SettingErrors, Sources, ValueSource};
 pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
-use crate::tls::peer::PeerTls;
+use engine::cluster::ClusterToken;
+use engine::telemetry::LogFormat;
+use engine::tls::peer::PeerTls;
 use domain::model::Subnet;
 use storage::Marker;
 
@@ -214,6 +216,22 @@ pub struct Cluster {
     pub start_refusal: Option<String>,
 }
 
+impl Cluster {
+    /// The token with which this node authenticates to its peers.
+    pub fn token_for_node(&self) -> ClusterToken {
+        ClusterToken::for_node(self.token_text(), self.peer_tls)
+    }
+
+    /// The token with which a CLI command authenticates to the nodes.
+    pub fn token_for_cli_command(&self) -> ClusterToken {
+        ClusterToken::for_cli_command(self.token_text(), self.peer_tls)
+    }
+
+    fn token_text(&self) -> &str {
+        self.token.as_ref().map_or("", Secret::expose)
+    }
+}
+
 /// Default consistency of reads without the parameter `consistency`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Consistency {
@@ -336,25 +354,6 @@ impl fmt::Display for HealthChecks {
             HealthChecks::All => "all",
         })
     }
-}
-
-impl fmt::Display for LogFormat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            LogFormat::Text => "text",
-            LogFormat::Json => "json",
-        })
-    }
-}
-
-/// Format of log lines.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum LogFormat {
-    /// Human-readable text.
-    #[default]
-    Text,
-    /// One JSON object per line.
-    Json,
 }
 
 /// The settings of a node, with the warnings for its operator.
@@ -506,3 +505,6 @@ impl Settings {
 
 #[cfg(test)]
 mod tests;
+
+#[cfg(test)]
+use watchdog as _;

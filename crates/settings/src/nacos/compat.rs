@@ -8,13 +8,13 @@ use std::io::ErrorKind;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::properties::{Properties, Property, ReadFile};
-use crate::settings::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S, TOKEN_TTL_S};
-use crate::settings::{GRPC_PORT_OFFSET, Sources, value_parsers};
+use crate::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S, TOKEN_TTL_S};
+use crate::{GRPC_PORT_OFFSET, Sources, value_parsers};
 use domain::model::address::split_host_port;
 use domain::model::time_zone::parse_time_zone;
 
 /// The origin of the defaults of this mode.
-pub(in crate::settings) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
+pub(crate) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
 const TOKEN_LIFETIME_SETTING: &str = "RNACOS_API_LOGIN_TIMEOUT";
 const GUIDE: &str = "docs/guides/migrate-from-docker-compose.md";
 const CHART_GUIDE: &str = "docs/operations/kubernetes.md#migrate-from-the-nacos-chart";
@@ -53,20 +53,20 @@ const UNREAD_SOURCES: &[&str] = &[
     "spring.config.import",
 ];
 /// Logged if a new node in this mode has no initial data. The settings of Nacos may be built into its image.
-pub(in crate::settings) const EMPTY_START_WARNING: &str = "no database is configured, so a new cluster starts empty. To import one, stop the server, empty the data \
+pub(crate) const EMPTY_START_WARNING: &str = "no database is configured, so a new cluster starts empty. To import one, stop the server, empty the data \
      directory, and set RNACOS_INIT_DATA (docs/guides/migrate-from-docker-compose.md)";
 
 /// Reasons why a server must not start.
 #[derive(Debug, Default)]
-pub(in crate::settings) struct Refusals {
-    pub(in crate::settings) always: Vec<String>,
-    pub(in crate::settings) without_data: Vec<String>,
+pub(crate) struct Refusals {
+    pub(crate) always: Vec<String>,
+    pub(crate) without_data: Vec<String>,
     /// Settings that protect or locate data, and have no effect here. They only prevent the creation of a cluster.
-    pub(in crate::settings) bootstrap: Vec<String>,
+    pub(crate) bootstrap: Vec<String>,
 }
 
 /// Adds the settings of Nacos to the sources. Outside this mode, only warns about them.
-pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals {
+pub(crate) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals {
     let nacos = Properties::load(sources, read_file);
     if !sources.is_nacos_mode() {
         let members = Some(nacos.home.join("conf/cluster.conf")).filter(|file| read_file(file).is_ok());

@@ -9,8 +9,8 @@ use super::{
     GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
     access, dns, exposure, nacos, value_parsers,
 };
-use crate::capacity;
-use crate::tls::peer::PeerTls;
+use engine::capacity;
+use engine::tls::peer::PeerTls;
 use domain::model::FEATURE_LEVEL_FLOOR;
 use domain::model::address;
 use domain::model::validate::METADATA_MAX;
@@ -232,7 +232,7 @@ fn read_certificate_paths(sources: &mut Sources, names: [&'static str; 2]) -> Op
 
 /// Default for the maximum number of connections, derived from the open file limit.
 fn default_connection_limit() -> usize {
-    match crate::platform::open_files_max() {
+    match engine::platform::open_files_max() {
         Some(files) => {
             usize::try_from(files.saturating_sub(NON_HTTP_FILE_DESCRIPTORS).max(64)).unwrap_or(usize::MAX)
         }

@@ -1,7 +1,7 @@
 //! Tests of the SSO and LDAP settings, with in-memory sources.
 
 use super::*;
-use crate::settings::{SettingErrors, Settings};
+use crate::{SettingErrors, Settings};
 
 const LDAP_SETTINGS_FIXTURE: [(&str, &str); 4] = [
     ("RNACOS_LDAP_URL", "ldaps://ldap.example.com"),

@@ -2,7 +2,7 @@
 
 use super::oidc::{Oidc, Provider, parse_callback_url, parse_provider_url};
 use super::{GroupRoles, Secret, StoredSecret, parse_or_report, parse_r_nacos_role};
-use crate::settings::{Sources, value_parsers};
+use crate::{Sources, value_parsers};
 
 pub(super) const OAUTH2_ENABLE_SETTING: &str = "RNACOS_OAUTH2_ENABLE";
 const OAUTH2_CLIENT_ID_SETTING: &str = "RNACOS_OAUTH2_CLIENT_ID";

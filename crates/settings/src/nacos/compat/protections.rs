@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use super::super::properties::Properties;
-use crate::settings::Sources;
-use crate::settings::value_parsers::{is_false, is_true};
+use crate::Sources;
+use crate::value_parsers::{is_false, is_true};
 
 /// A protection of Nacos, and the settings that give it to this server.
 struct Protection {

@@ -44,7 +44,7 @@ pub struct Access {
     pub first_administrator: Option<(String, Secret)>,
     /// Signing keys for login tokens; with `None`, the cluster generates and stores a secret.
     pub token_keys: Option<Arc<TokenKeys>>,
-    /// Path of the file with the keys that encrypt secrets; see [`crate::secret_keys::load`].
+    /// Path of the file with the keys that encrypt secrets; see [`engine::secret_keys::load`].
     pub secrets_key_file: Option<String>,
     /// Lifetime of login tokens in seconds.
     pub token_ttl_s: u32,

@@ -65,6 +65,7 @@ fn defaults_match_documentation() {
     assert_eq!((cluster.node_id, cluster.auto_init), (1, true));
     assert_eq!(cluster.node_address, "127.0.0.1:9848");
     assert_eq!((cluster.join_address, cluster.token), (None, None));
+    assert_eq!(cluster.peer_tls, Some(PeerTls { required: false }));
     assert_eq!(settings.config.content_bytes_max, 10_485_760);
     assert_eq!(settings.config.history_max, 100);
     assert_eq!(settings.operation.log_filter, "info");
