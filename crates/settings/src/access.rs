@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::definitions::*;
 use super::external_auth::{self, ExternalAuth};
-use super::{Exposure, Secret, Sources, value_parsers};
+use super::value_parsers::{self, ParseResult};
+use super::{Exposure, Secret, Sources};
 use domain::access::{PasswordHash, TokenKeys};
 
-/// Default lifetime of a login token in seconds, as in Nacos.
-pub(super) const TOKEN_TTL_S: u64 = 18_000;
 /// The shortest and longest lifetime of a login token, in seconds.
 pub(super) const TOKEN_TTL_MIN_S: u64 = 60;
 pub(super) const TOKEN_TTL_MAX_S: u64 = 31_536_000;
@@ -18,9 +18,6 @@ pub(super) const TOKEN_TTL_MAX_S: u64 = 31_536_000;
 /// The server identity used in every Nacos tutorial. Accepting it would grant full access to anyone who has
 /// read a tutorial.
 const WELL_KNOWN_IDENTITY: (&str, &str) = ("serverIdentity", "security");
-
-/// Name of the setting with the first administrator's password.
-const ADMIN_PASSWORD_SETTING: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 
 /// Authentication and authorization settings.
 #[derive(Clone, Debug)]
@@ -136,68 +133,68 @@ impl Eq for Access {}
 
 /// Reads the access settings. `is_local` is true if all ports listen on this machine only.
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
-    let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "auto" => Ok(AuthMode::FromFirstAdministrator),
-        text => value_parsers::parse_boolean(text)
-            .map(auth_requirement)
-            .map_err(|_| "expected auto, true or false".to_owned()),
-    };
-    let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "observe" => Ok(AuthMode::FromFirstAdministrator),
-        text => value_parsers::parse_boolean(text)
-            .map(auth_requirement)
-            .map_err(|_| "expected observe, true or false".to_owned()),
-    };
-    let policy = |text: &str| match text {
-        "default" => Ok(true),
-        "none" => Ok(false),
-        _ => Err("expected default or none".to_owned()),
-    };
-    let keys = |text: &str| {
-        TokenKeys::parse(text)
-            .map(Arc::new)
-            .map_err(|error| error.to_string())
-    };
-    let seconds = |text: &str| value_parsers::parse_integer_in_range(text, TOKEN_TTL_MIN_S, TOKEN_TTL_MAX_S);
-    let strong_passwords = sources
-        .read_optional("RNACOS_PASSWORD_POLICY", policy)
-        .unwrap_or(true);
-    let access = sources.read_or_default("RNACOS_ENABLE_CONSOLE_AUTH", value_parsers::parse_boolean, || {
-        true
-    });
-    let token_ttl = sources.read_or_default("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
-    let console_ttl = sources.read_or_default("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
-    let failures = sources.read_or_default(
-        "RNACOS_LOGIN_FAILURES_PER_MINUTE",
-        value_parsers::parse_positive_integer,
-        || 5,
-    );
+    let strong_passwords = sources.read(&RNACOS_PASSWORD_POLICY);
+    let access = sources.read(&RNACOS_ENABLE_CONSOLE_AUTH);
+    let token_ttl = sources.read(&RNACOS_API_LOGIN_TIMEOUT);
+    let console_ttl = sources.read_or_else(&RNACOS_CONSOLE_LOGIN_TIMEOUT, || token_ttl);
+    let failures = sources.read(&RNACOS_LOGIN_FAILURES_PER_MINUTE);
     let audit_days =
-        sources.read_or_default("RNACOS_AUDIT_DAYS", value_parsers::parse_positive_integer, || {
-            super::AUDIT_DAYS_DEFAULT.into()
-        });
+        sources.read(&RNACOS_AUDIT_DAYS);
     Access {
-        applications: sources.read_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
+        applications: sources.read_optional(&RNACOS_ENABLE_OPEN_API_AUTH),
         // Until the server has decided, assume the case that never opens anything.
         exposure: Exposure::BySwitch,
-        administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
-            AuthMode::FromFirstAdministrator
-        }),
-        scripts_are_applications: sources.is_nacos_mode() && !sources.is_explicit("RNACOS_ENABLE_ADMIN_AUTH"),
+        administration: sources.read(&RNACOS_ENABLE_ADMIN_AUTH),
+        scripts_are_applications: sources.is_nacos_mode() && !sources.is_explicit(RNACOS_ENABLE_ADMIN_AUTH.name),
         access: access || !is_local,
         open_access_refused: !access && !is_local,
         first_administrator: read_first_administrator(sources),
-        token_keys: sources.read_optional("RNACOS_TOKEN_SECRET_KEY", keys),
-        secrets_key_file: sources.read_optional("RNACOS_SECRETS_KEY_FILE", value_parsers::parse_string),
+        token_keys: sources.read_optional(&RNACOS_TOKEN_SECRET_KEY),
+        secrets_key_file: sources.read_optional(&RNACOS_SECRETS_KEY_FILE),
         token_ttl_s: u32::try_from(token_ttl).unwrap_or(u32::MAX),
         console_ttl_s: u32::try_from(console_ttl).unwrap_or(u32::MAX),
         failures_per_minute: u32::try_from(failures).unwrap_or(u32::MAX),
         audit_days: u32::try_from(audit_days).unwrap_or(u32::MAX),
         strong_passwords,
-        ai_is_public: sources.read_or_default("RNACOS_AI_PUBLIC", value_parsers::parse_boolean, || false),
+        ai_is_public: sources.read(&RNACOS_AI_PUBLIC),
         server_identity: read_server_identity(sources, strong_passwords),
         external_auth: external_auth::read(sources),
     }
+}
+
+pub(super) fn parse_administration_auth(text: &str) -> ParseResult<AuthMode> {
+    match text.to_ascii_lowercase().as_str() {
+        "auto" => Ok(AuthMode::FromFirstAdministrator),
+        text => value_parsers::parse_boolean(text)
+            .map(auth_requirement)
+            .map_err(|_| "expected auto, true or false".to_owned()),
+    }
+}
+
+pub(super) fn parse_application_auth(text: &str) -> ParseResult<AuthMode> {
+    match text.to_ascii_lowercase().as_str() {
+        "observe" => Ok(AuthMode::FromFirstAdministrator),
+        text => value_parsers::parse_boolean(text)
+            .map(auth_requirement)
+            .map_err(|_| "expected observe, true or false".to_owned()),
+    }
+}
+
+/// Returns whether new passwords must be hard to guess.
+pub(super) fn parse_password_policy(text: &str) -> ParseResult<bool> {
+    match text {
+        "default" => Ok(true),
+        "none" => Ok(false),
+        _ => Err("expected default or none".to_owned()),
+    }
+}
+
+pub(super) fn parse_token_keys(text: &str) -> ParseResult<Arc<TokenKeys>> {
+    TokenKeys::parse(text).map(Arc::new).map_err(|error| error.to_string())
+}
+
+pub(super) fn parse_token_lifetime(text: &str) -> ParseResult<u64> {
+    value_parsers::parse_integer_in_range(text, TOKEN_TTL_MIN_S, TOKEN_TTL_MAX_S)
 }
 
 fn auth_requirement(always: bool) -> AuthMode {
@@ -205,40 +202,35 @@ fn auth_requirement(always: bool) -> AuthMode {
 }
 
 fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
-    let user = sources.read_optional("RNACOS_INIT_ADMIN_USERNAME", value_parsers::parse_string);
-    if user.is_some() && !sources.is_set(ADMIN_PASSWORD_SETTING) {
+    let user = sources.read(&RNACOS_INIT_ADMIN_USERNAME);
+    if sources.is_set(RNACOS_INIT_ADMIN_USERNAME.name) && !sources.is_set(RNACOS_INIT_ADMIN_PASSWORD.name) {
         sources.report_error(
-            ADMIN_PASSWORD_SETTING,
+            RNACOS_INIT_ADMIN_PASSWORD.name,
             "the first administrator requires a password",
         );
     }
     // An invalid password length is an error only on a new node. A node with existing data still starts, and ignores
     // the password.
     let is_new = !sources.existing_data().has_data;
-    let password =
-        sources.read_optional(
-            ADMIN_PASSWORD_SETTING,
-            |text| match PasswordHash::check_password_length(text) {
-                Err(error) if is_new => Err(error.to_string()),
-                _ => Ok(Secret::new(text.to_owned())),
-            },
-        )?;
+    let password = sources.read_optional(&RNACOS_INIT_ADMIN_PASSWORD)?;
     if let Err(error) = PasswordHash::check_password_length(password.expose()) {
-        sources.warn(format!("{ADMIN_PASSWORD_SETTING} has no effect: {error}"));
+        if is_new {
+            sources.report_error(RNACOS_INIT_ADMIN_PASSWORD.name, &error.to_string());
+        } else {
+            sources.warn(format!("{RNACOS_INIT_ADMIN_PASSWORD} has no effect: {error}"));
+        }
         return None;
     }
-    Some((user.unwrap_or_else(|| "nacos".to_owned()), password))
+    Some((user, password))
 }
 
 fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
-    let header = sources.read_optional("RNACOS_SERVER_IDENTITY_KEY", value_parsers::parse_string);
-    let value = sources.read_optional("RNACOS_SERVER_IDENTITY_VALUE", |text| {
-        Ok(Secret::new(text.to_owned()))
-    });
+    let header = sources.read_optional(&RNACOS_SERVER_IDENTITY_KEY);
+    let value = sources.read_optional(&RNACOS_SERVER_IDENTITY_VALUE);
     if header.is_some() != value.is_some() {
         let missing = match header {
-            Some(_) => "RNACOS_SERVER_IDENTITY_VALUE",
-            None => "RNACOS_SERVER_IDENTITY_KEY",
+            Some(_) => RNACOS_SERVER_IDENTITY_VALUE.name,
+            None => RNACOS_SERVER_IDENTITY_KEY.name,
         };
         sources.report_error(
             missing,
@@ -251,7 +243,7 @@ fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option
     });
     if is_known && strong_passwords {
         sources.report_error(
-            "RNACOS_SERVER_IDENTITY_VALUE",
+            RNACOS_SERVER_IDENTITY_VALUE.name,
             "this key and value are published in Nacos tutorials, so anyone could access the server: choose another \
              value",
         );

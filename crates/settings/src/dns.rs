@@ -1,7 +1,8 @@
 //! Settings of the DNS port.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
+use crate::definitions::{RNACOS_DNS_HOST, RNACOS_DNS_NAMESPACES, RNACOS_DNS_PORT, RNACOS_DNS_SUFFIX, RNACOS_DNS_TTL};
 use super::{Network, Sources, value_parsers};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
@@ -24,39 +25,33 @@ pub struct Dns {
 
 /// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
-    let port = sources.read_or_default("RNACOS_DNS_PORT", value_parsers::parse_port, || 0);
-    let host = sources.read_or_default("RNACOS_DNS_HOST", value_parsers::parse_ip_address, || {
-        IpAddr::V4(Ipv4Addr::LOCALHOST)
-    });
-    let namespaces = sources.read_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
-    let ttl_s = sources.read_or_default(
-        "RNACOS_DNS_TTL",
-        |text| value_parsers::parse_integer_in_range(text, 0, 3_600),
-        || 5,
-    );
-    let suffix = sources.read_or_default("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
+    let port = sources.read(&RNACOS_DNS_PORT);
+    let host = sources.read(&RNACOS_DNS_HOST);
+    let namespaces = sources.read_optional(&RNACOS_DNS_NAMESPACES);
+    let ttl_s = sources.read(&RNACOS_DNS_TTL);
+    let suffix = sources.read(&RNACOS_DNS_SUFFIX);
     if port == 0 {
         let others = [
-            "RNACOS_DNS_HOST",
-            "RNACOS_DNS_NAMESPACES",
-            "RNACOS_DNS_TTL",
-            "RNACOS_DNS_SUFFIX",
+            RNACOS_DNS_HOST.name,
+            RNACOS_DNS_NAMESPACES.name,
+            RNACOS_DNS_TTL.name,
+            RNACOS_DNS_SUFFIX.name,
         ];
         let given = others.into_iter().find(|name| sources.is_set(name));
-        if let Some(name) = given.filter(|_| !sources.is_set("RNACOS_DNS_PORT")) {
+        if let Some(name) = given.filter(|_| !sources.is_set(RNACOS_DNS_PORT.name)) {
             sources.warn(format!("{name} has no effect: set RNACOS_DNS_PORT to enable DNS"));
         }
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
         sources.report_error(
-            "RNACOS_DNS_PORT",
+            RNACOS_DNS_PORT.name,
             "the DNS port must differ from the HTTP and gRPC ports",
         );
     }
-    if !sources.is_set("RNACOS_DNS_NAMESPACES") {
+    if !sources.is_set(RNACOS_DNS_NAMESPACES.name) {
         sources.report_error(
-            "RNACOS_DNS_NAMESPACES",
+            RNACOS_DNS_NAMESPACES.name,
             "DNS has no logins, so RNACOS_DNS_PORT needs the namespaces that anyone may look up: set this to a list, \
              such as public",
         );
@@ -69,7 +64,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     })
 }
 
-fn parse_dns_namespaces(text: &str) -> value_parsers::ParseResult<Namespaces> {
+pub(super) fn parse_dns_namespaces(text: &str) -> value_parsers::ParseResult<Namespaces> {
     if text == "*" {
         return Ok(Namespaces::All);
     }
@@ -85,7 +80,7 @@ fn parse_dns_namespaces(text: &str) -> value_parsers::ParseResult<Namespaces> {
     ids.collect::<Result<_, _>>().map(Namespaces::Only)
 }
 
-fn parse_dns_suffix(text: &str) -> value_parsers::ParseResult<String> {
+pub(super) fn parse_dns_suffix(text: &str) -> value_parsers::ParseResult<String> {
     let name = text.strip_prefix('.').unwrap_or(text);
     let name = name.strip_suffix('.').unwrap_or(name);
     if name.len() > DNS_SUFFIX_LENGTH_MAX || !dns::has_valid_labels(name) {

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use domain::model::text::shell_word;
 
+use crate::definitions::{RNACOS_CONFIG_DB_DIR, RNACOS_DATA_DIR};
 use super::sources::Sources;
 
 /// What the configured data directory contains.
@@ -21,13 +22,13 @@ pub(super) struct ExistingData {
 impl ExistingData {
     /// Inspects the configured data directory. `holds_data` returns whether a node has used a directory.
     pub(super) fn detect(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> ExistingData {
-        let name = if sources.is_set("RNACOS_DATA_DIR") {
-            "RNACOS_DATA_DIR"
+        let name = if sources.is_set(RNACOS_DATA_DIR.name) {
+            RNACOS_DATA_DIR.name
         } else {
-            "RNACOS_CONFIG_DB_DIR"
+            RNACOS_CONFIG_DB_DIR.name
         };
         let dir = sources.value(name);
-        let dir = dir.as_deref().unwrap_or(super::DEFAULT_DATA_DIR);
+        let dir = dir.as_deref().unwrap_or(RNACOS_CONFIG_DB_DIR.default);
         if holds_data(Path::new(dir)) {
             return ExistingData {
                 has_data: true,

@@ -1,19 +1,19 @@
 //! SSO and LDAP settings.
 
-mod ldap;
+pub(super) mod ldap;
 mod oauth2;
-mod oidc;
+pub(super) mod oidc;
 
 use std::io;
 use std::path::PathBuf;
 
 pub use self::ldap::{Ldap, LdapLogin, LdapUrl};
 pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
+use crate::definitions::{RNACOS_OAUTH2_ENABLE, RNACOS_PASSWORD_LOGIN};
+use crate::declaration::Optional;
 use super::{Secret, Sources, read_file, value_parsers};
 use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 use domain::model::text::decode_text;
-
-const PASSWORD_LOGIN_SETTING: &str = "RNACOS_PASSWORD_LOGIN";
 
 /// How users and applications log in with external accounts (SSO and LDAP).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,17 +72,17 @@ pub(super) fn read(sources: &mut Sources) -> ExternalAuth {
     if plain.is_some() && oidc.is_some() {
         let expected = "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
              remove one of them";
-        sources.report_error(oauth2::OAUTH2_ENABLE_SETTING, expected);
+        sources.report_error(RNACOS_OAUTH2_ENABLE.name, expected);
     }
     let external_auth = ExternalAuth {
         ldap,
         oidc: oidc.or(plain),
         with_passwords: sources
-            .read_or_default(PASSWORD_LOGIN_SETTING, value_parsers::parse_boolean, || true),
+            .read(&RNACOS_PASSWORD_LOGIN),
     };
     if !external_auth.with_passwords && !external_auth.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
-        sources.report_error(PASSWORD_LOGIN_SETTING, expected);
+        sources.report_error(RNACOS_PASSWORD_LOGIN.name, expected);
     }
     external_auth
 }
@@ -126,7 +126,7 @@ impl GroupRoles {
 }
 
 /// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
-fn parse_group_roles(text: &str) -> value_parsers::ParseResult<GroupRoles> {
+pub(super) fn parse_group_roles(text: &str) -> value_parsers::ParseResult<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
@@ -147,26 +147,13 @@ fn parse_group_roles(text: &str) -> value_parsers::ParseResult<GroupRoles> {
 }
 
 /// Parses an r-nacos role name. Users imported from r-nacos get the same roles.
-fn parse_r_nacos_role(text: &str) -> value_parsers::ParseResult<Box<str>> {
+pub(super) fn parse_r_nacos_role(text: &str) -> value_parsers::ParseResult<Box<str>> {
     match text.to_ascii_lowercase().as_str() {
         "manager" | "admin" | "0" => Ok(ADMINISTRATOR_ROLE.into()),
         "developer" | "1" => Ok("developer".into()),
         "visitor" | "2" => Ok("visitor".into()),
         _ => Err("expected MANAGER, DEVELOPER or VISITOR".to_owned()),
     }
-}
-
-/// Parses a value, and records an error if it is invalid.
-fn parse_or_report<T>(
-    sources: &mut Sources,
-    name: &'static str,
-    text: &str,
-    parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
-) -> Option<T> {
-    let parsed = parse(text);
-    parsed
-        .map_err(|expected| sources.report_error(name, &expected))
-        .ok()
 }
 
 /// A secret that is set directly or stored in a file. The file is read on each use, so it can be replaced while the
@@ -201,15 +188,15 @@ impl StoredSecret {
     }
 }
 
-/// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
-fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
-    let text = sources.read_optional(name, |text| Ok(Secret::new(text.to_owned())));
-    let path = sources.read_optional(file, value_parsers::parse_string);
+/// Reads a secret that is either in the setting `secret` or in the file that the setting `file` names.
+fn read_stored_secret(sources: &mut Sources, secret: &Optional<Secret>, file: &Optional<String>) -> Option<StoredSecret> {
+    let text = sources.read_optional(secret);
+    let path = sources.read_optional(file);
     match (text, path) {
         (Some(text), Some(_)) => {
             sources.report_error(
-                file,
-                &format!("this setting conflicts with {name}: remove one of them"),
+                file.name,
+                &format!("this setting conflicts with {secret}: remove one of them"),
             );
             Some(StoredSecret::Text(text))
         }

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::{Secret, Sources, value_parsers};
+use crate::definitions::{RNACOS_INIT_DATA, RNACOS_INIT_DATA_TIMEZONE};
+use super::{Secret, Sources};
 use domain::model::validate;
 
 /// The data that a new cluster imports.
@@ -61,8 +62,8 @@ impl InitialData {
     }
 
     pub(super) fn read(sources: &mut Sources) -> Option<InitialData> {
-        let data = sources.read_optional("RNACOS_INIT_DATA", InitialData::parse);
-        let time_zone = sources.read_optional("RNACOS_INIT_DATA_TIMEZONE", value_parsers::parse_string);
+        let data = sources.read_optional(&RNACOS_INIT_DATA);
+        let time_zone = sources.read_optional(&RNACOS_INIT_DATA_TIMEZONE);
         let mut data = InitialData { time_zone, ..data? };
         if data.location == DataLocation::Path("none".into()) {
             data.location = DataLocation::Nowhere;

@@ -5,6 +5,7 @@
 //! [`read_file`] and [`Settings::with`] use the real environment and file system.
 
 mod access;
+mod declaration;
 mod definitions;
 mod dns;
 mod env_file;
@@ -18,6 +19,7 @@ mod proxy;
 mod reading;
 mod service_links;
 mod sources;
+mod unsupported;
 mod value_parsers;
 
 use std::collections::BTreeMap;
@@ -29,10 +31,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use self::access::{Access, AuthMode, ClientAuthentication};
-pub use self::definitions::{
-    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
-    unsupported_variables_markdown,
-};
+pub use self::declaration::Setting;
+pub use self::definitions::{SETTINGS, find, settings_markdown};
+use self::definitions::{RNACOS_AUDIT_DAYS, RNACOS_CONSOLE_HOST, RNACOS_SDK_HOST};
 pub use self::dns::Dns;
 pub use self::env_file::{
     EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,
@@ -46,6 +47,7 @@ pub use self::nacos::nacos_variables_markdown;
 use self::persistent_volume_check::VolumeProblem;
 pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, SettingError, SettingErrors, Sources, ValueSource};
+pub use self::unsupported::{UNSUPPORTED_VARIABLES, UnsupportedVariable, unsupported_variables_markdown};
 pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
 use engine::cluster::ClusterToken;
 use engine::telemetry::LogFormat;
@@ -63,8 +65,6 @@ pub const CONTENT_BYTES_MAX: u64 = 10_485_760;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 pub const GRPC_PORT_OFFSET: u16 = 1_000;
-/// Default data directory.
-const DEFAULT_DATA_DIR: &str = "nacos_db";
 
 /// All settings of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -169,7 +169,9 @@ pub struct Storage {
 }
 
 /// Default of `RNACOS_AUDIT_DAYS`.
-pub const AUDIT_DAYS_DEFAULT: u32 = 90;
+pub fn default_audit_days() -> u32 {
+    u32::try_from(RNACOS_AUDIT_DAYS.default_value()).unwrap_or(u32::MAX)
+}
 
 /// Settings for automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -446,7 +448,7 @@ fn load(
     let is_data_local = is_new || read_file(&Marker::Local.path(&settings.storage.dir)).is_ok();
     if Exposure::of(&settings, is_data_local) == Exposure::Local {
         let host = exposure::local_listen_host(&settings.cluster).to_string();
-        sources.show_default(&["RNACOS_SDK_HOST", "RNACOS_CONSOLE_HOST"], &host);
+        sources.show_default(&[RNACOS_SDK_HOST.name, RNACOS_CONSOLE_HOST.name], &host);
     }
     let mut printed = sources.render_effective_settings();
     for warning in warnings.iter().chain(&settings.persistent_warnings) {

@@ -10,6 +10,7 @@
 pub(super) mod compat;
 mod properties;
 
+use crate::definitions::RNACOS_NACOS_COMPAT;
 use super::Sources;
 use super::value_parsers::{self, is_false, is_true};
 
@@ -261,7 +262,7 @@ pub(super) fn is_listed(name: &str) -> bool {
 /// Reports the Nacos variables that have no effect. The compatible mode expects them, and mentions them only at startup.
 pub(super) fn check_sources(sources: &mut Sources) -> NacosVariableReport {
     let report = check_nacos_variables(|name| sources.value(name));
-    if sources.read_or_default(compat::MODE_SETTING, value_parsers::parse_boolean, || false) {
+    if sources.read(&RNACOS_NACOS_COMPAT) {
         report
             .warnings
             .into_iter()

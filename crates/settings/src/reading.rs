@@ -4,19 +4,12 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{
-    BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_DATA_DIR,
-    GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
-    access, dns, exposure, nacos, value_parsers,
-};
-use engine::capacity;
-use engine::tls::peer::PeerTls;
-use domain::model::FEATURE_LEVEL_FLOOR;
+use crate::definitions::*;
+use super::declaration::Optional;
+use super::{Backups, Cluster, Config, GRPC_PORT_OFFSET, Naming, Network, Operation, Settings, Sources, Storage, BACKUP_TOKEN_BYTES_MIN, access, dns, exposure, nacos};
 use domain::model::address;
-use domain::model::validate::METADATA_MAX;
+use engine::capacity;
 
-/// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
-const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
 const NON_HTTP_FILE_DESCRIPTORS: u64 = 1_024;
 /// Offset of the console port from the HTTP port, as in r-nacos.
@@ -26,7 +19,7 @@ impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
         let memory_bytes =
-            sources.read_or_default("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
+            sources.read_or_else(&RNACOS_MEMORY, capacity::memory_bytes);
         let mut network = read_network_settings(sources, memory_bytes);
         let storage = read_storage_settings(sources);
         let cluster = read_cluster_settings(sources, &network);
@@ -64,64 +57,57 @@ impl Settings {
     }
 }
 
-fn parse_memory_size(text: &str) -> value_parsers::ParseResult<usize> {
-    match value_parsers::parse_byte_size(text)? {
-        ..MEMORY_BYTES_MIN => Err("expected a size of at least 64MiB with a unit, such as 24GiB".to_owned()),
-        bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
-    }
-}
-
 /// Reads the HTTP port and the gRPC port.
 fn read_ports(sources: &mut Sources) -> (u16, u16) {
-    let http_port = sources.read_or_default("RNACOS_HTTP_PORT", value_parsers::parse_port, || 8848);
+    let http_port = sources.read(&RNACOS_HTTP_PORT);
     let derived = if http_port == 0 {
         Some(0)
     } else {
         http_port.checked_add(GRPC_PORT_OFFSET)
     };
-    let grpc_port = sources.read_or_default("RNACOS_GRPC_PORT", value_parsers::parse_port, || {
+    let grpc_port = sources.read_or_else(&RNACOS_GRPC_PORT, || {
         derived.unwrap_or(0)
     });
-    if derived.is_none() && !sources.is_set("RNACOS_GRPC_PORT") {
+    if derived.is_none() && !sources.is_set(RNACOS_GRPC_PORT.name) {
         sources.report_error(
-            "RNACOS_HTTP_PORT",
+            RNACOS_HTTP_PORT.name,
             "the gRPC port (HTTP port + 1000) is out of range: use at most 64535, or set RNACOS_GRPC_PORT",
         );
     }
     if http_port == grpc_port && http_port != 0 {
-        sources.report_error("RNACOS_GRPC_PORT", "the gRPC port must differ from the HTTP port");
+        sources.report_error(RNACOS_GRPC_PORT.name, "the gRPC port must differ from the HTTP port");
     }
     (http_port, grpc_port)
 }
 
 fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network {
     let (http_port, grpc_port) = read_ports(sources);
-    let grpc_tls = read_certificate_paths(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
-    let http_tls = read_certificate_paths(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
+    let grpc_tls = read_certificate_paths(sources, [&RNACOS_GRPC_TLS_CERT_FILE, &RNACOS_GRPC_TLS_KEY_FILE]);
+    let http_tls = read_certificate_paths(sources, [&RNACOS_HTTP_TLS_CERT_FILE, &RNACOS_HTTP_TLS_KEY_FILE]);
     let grpc_tls_required =
-        sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value_parsers::parse_boolean, || false);
+        sources.read(&RNACOS_GRPC_TLS_REQUIRED);
     if grpc_tls_required && grpc_tls.is_none() {
         sources.report_error(
-            "RNACOS_GRPC_TLS_REQUIRED",
+            RNACOS_GRPC_TLS_REQUIRED.name,
             "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
     let http_tls_required =
-        sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value_parsers::parse_boolean, || false);
+        sources.read(&RNACOS_HTTP_TLS_REQUIRED);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.report_error(
-            "RNACOS_HTTP_TLS_REQUIRED",
+            RNACOS_HTTP_TLS_REQUIRED.name,
             "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
-    let authorities = sources.read_optional("RNACOS_TLS_CLIENT_CA_FILE", value_parsers::parse_string);
+    let authorities = sources.read_optional(&RNACOS_TLS_CLIENT_CA_FILE);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
         sources.report_error(
-            "RNACOS_TLS_CLIENT_CA_FILE",
+            RNACOS_TLS_CLIENT_CA_FILE.name,
             "TLS is not enabled on any port: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
-    for name in ["RNACOS_GRPC_TLS_REQUIRED", "RNACOS_HTTP_TLS_REQUIRED"] {
+    for name in [RNACOS_GRPC_TLS_REQUIRED.name, RNACOS_HTTP_TLS_REQUIRED.name] {
         if authorities.is_some() && !sources.is_set(name) {
             sources.report_error(
                 name,
@@ -137,55 +123,31 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         host,
         nonlocal_reason: None,
         console,
-        console_is_wanted: sources.is_explicit("RNACOS_HTTP_CONSOLE_PORT"),
-        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value_parsers::parse_console_url),
-        context_path: read_context_path(sources),
+        console_is_wanted: sources.is_explicit(RNACOS_HTTP_CONSOLE_PORT.name),
+        console_url: sources.read_optional(&RNACOS_CONSOLE_URL),
+        context_path: sources.read(&RNACOS_CONTEXT_PATH),
         http_port,
         grpc_port,
-        workers: sources.read_or_default("RNACOS_HTTP_WORKERS", value_parsers::parse_count, cores),
-        connections_max: sources.read_or_default(
-            "RNACOS_HTTP_CONNECTIONS_MAX",
-            value_parsers::parse_count,
-            default_connection_limit,
-        ),
-        grpc_connections_max: sources.read_or_default(
-            "RNACOS_GRPC_CONNECTIONS_MAX",
-            value_parsers::parse_count,
-            || capacity::connections_max_for_memory(memory_bytes),
-        ),
-        compress: sources.read_or_default("RNACOS_COMPRESS", value_parsers::parse_boolean, || true),
+        workers: sources.read_or_else(&RNACOS_HTTP_WORKERS, cores),
+        connections_max: sources.read_or_else(&RNACOS_HTTP_CONNECTIONS_MAX, default_connection_limit),
+        grpc_connections_max: sources.read_or_else(&RNACOS_GRPC_CONNECTIONS_MAX, || capacity::connections_max_for_memory(memory_bytes)),
+        compress: sources.read(&RNACOS_COMPRESS),
         trusted_proxies: sources
-            .read_optional("RNACOS_TRUSTED_PROXIES", value_parsers::parse_networks)
+            .read_optional(&RNACOS_TRUSTED_PROXIES)
             .unwrap_or_default(),
         allowed_origins: sources
-            .read_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value_parsers::parse_origins)
+            .read_optional(&RNACOS_HTTP_ALLOWED_ORIGINS)
             .unwrap_or_default(),
         allowed_hosts: sources
-            .read_optional("RNACOS_HTTP_ALLOWED_HOSTS", value_parsers::parse_host_names)
+            .read_optional(&RNACOS_HTTP_ALLOWED_HOSTS)
             .unwrap_or_default(),
-        param_check: sources.read_or_default("RNACOS_PARAM_CHECK", value_parsers::parse_boolean, || true),
+        param_check: sources.read(&RNACOS_PARAM_CHECK),
         http_tls: http_tls.or_else(|| grpc_tls.clone()),
         grpc_tls,
         grpc_tls_required,
         http_tls_required,
         tls_client_authorities: authorities.map(PathBuf::from),
     }
-}
-
-fn read_context_path(sources: &mut Sources) -> Option<String> {
-    let is_segment = |it: &str| {
-        !it.trim_matches('.').is_empty()
-            && it
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "-_.~".contains(c))
-    };
-    sources.read_optional("RNACOS_CONTEXT_PATH", |text| {
-        match text.trim().trim_matches('/') {
-            "" | "nacos" => Ok(None),
-            path if path.split('/').all(is_segment) => Ok(Some(format!("/{path}"))),
-            _ => Err("expected a path of letters, digits and -_.~, such as /config".to_owned()),
-        }
-    })?
 }
 
 /// Reads the listen address of the console; `None` if its port is 0.
@@ -195,36 +157,36 @@ fn read_console_address(sources: &mut Sources, host: IpAddr, http_port: u16) -> 
     } else {
         http_port.checked_add(CONSOLE_PORT_OFFSET)
     };
-    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value_parsers::parse_port, || {
+    let console_port = sources.read_or_else(&RNACOS_HTTP_CONSOLE_PORT, || {
         default.unwrap_or(0)
     });
     let console_host =
-        sources.read_or_default("RNACOS_CONSOLE_HOST", value_parsers::parse_ip_address, || host);
+        sources.read_or_else(&RNACOS_CONSOLE_HOST, || host);
     (console_port != 0).then(|| SocketAddr::new(console_host, console_port))
 }
 
 /// The address to listen on. The default is all interfaces: IPv6 if the node address or the Kubernetes cluster uses
 /// IPv6, else IPv4.
 fn read_listen_host(sources: &mut Sources) -> IpAddr {
-    let own = sources.value("RNACOS_RAFT_NODE_ADDR");
+    let own = sources.value(RNACOS_RAFT_NODE_ADDR.name);
     let own = own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0));
     let everywhere = match own.or_else(|| address::parse_ip(&sources.value("KUBERNETES_SERVICE_HOST")?)) {
         Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
         _ => IpAddr::from([0, 0, 0, 0]),
     };
-    sources.read_or_default("RNACOS_SDK_HOST", value_parsers::parse_ip_address, || everywhere)
+    sources.read_or_else(&RNACOS_SDK_HOST, || everywhere)
 }
 
 /// Reads the paths of a certificate chain and its key, which must be set together.
-fn read_certificate_paths(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
-    let files = names.map(|name| sources.read_optional(name, value_parsers::parse_string));
+fn read_certificate_paths(sources: &mut Sources, settings: [&Optional<String>; 2]) -> Option<(PathBuf, PathBuf)> {
+    let files = settings.map(|setting| sources.read_optional(setting));
     match files {
         [Some(certificate), Some(key)] => Some((certificate.into(), key.into())),
         [None, None] => None,
         [certificate, _] => {
             let missing = if certificate.is_some() { 1 } else { 0 };
-            let together = format!("set both {} and {}", names[0], names[1]);
-            sources.report_error(names[missing], &together);
+            let together = format!("set both {} and {}", settings[0], settings[1]);
+            sources.report_error(settings[missing].name, &together);
             None
         }
     }
@@ -241,11 +203,9 @@ fn default_connection_limit() -> usize {
 }
 
 fn read_storage_settings(sources: &mut Sources) -> Storage {
-    let dir = sources.read_or_default("RNACOS_CONFIG_DB_DIR", value_parsers::parse_string, || {
-        DEFAULT_DATA_DIR.to_owned()
-    });
-    let dir = sources.read_or_default("RNACOS_DATA_DIR", value_parsers::parse_string, || dir);
-    let backup_token = sources.read_optional("RNACOS_BACKUP_TOKEN", value_parsers::parse_secret);
+    let dir = sources.read(&RNACOS_CONFIG_DB_DIR);
+    let dir = sources.read_or_else(&RNACOS_DATA_DIR, || dir);
+    let backup_token = sources.read_optional(&RNACOS_BACKUP_TOKEN);
     if backup_token
         .as_ref()
         .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
@@ -256,39 +216,31 @@ fn read_storage_settings(sources: &mut Sources) -> Storage {
     }
     Storage {
         dir: PathBuf::from(dir),
-        disk_reserve_bytes: sources.read_optional("RNACOS_DISK_RESERVE", value_parsers::parse_byte_size),
-        retention_interval: Duration::from_millis(sources.read_or_default(
-            "RNACOS_RETENTION_INTERVAL_MS",
-            value_parsers::parse_positive_integer,
-            || 3_600_000,
-        )),
+        disk_reserve_bytes: sources.read_optional(&RNACOS_DISK_RESERVE),
+        retention_interval: Duration::from_millis(sources.read(&RNACOS_RETENTION_INTERVAL_MS)),
         backups: read_backup_settings(sources),
         backup_token,
         initial_data: super::InitialData::read(sources),
-        requires_volume: sources.read_or_default(
-            "RNACOS_REQUIRE_VOLUME",
-            value_parsers::parse_boolean,
-            || false,
-        ),
+        requires_volume: sources.read(&RNACOS_REQUIRE_VOLUME),
     }
 }
 
 fn read_backup_settings(sources: &mut Sources) -> Option<Backups> {
-    let dir = sources.read_optional("RNACOS_BACKUP_DIR", value_parsers::parse_string);
-    let every = sources.read_optional("RNACOS_BACKUP_EVERY", value_parsers::parse_interval);
-    let keep = sources.read_or_default("RNACOS_BACKUP_KEEP", value_parsers::parse_count, || 7);
+    let dir = sources.read_optional(&RNACOS_BACKUP_DIR);
+    let every = sources.read(&RNACOS_BACKUP_EVERY);
+    let keep = sources.read(&RNACOS_BACKUP_KEEP);
     dir.map(|dir| Backups {
         dir: dir.into(),
-        every: every.unwrap_or(Duration::from_secs(86_400)),
+        every,
         keep,
     })
 }
 
 fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     let grpc = network.grpc_address();
-    let node_id = sources.read_or_default("RNACOS_RAFT_NODE_ID", value_parsers::parse_node_id, || 1);
+    let node_id = sources.read(&RNACOS_RAFT_NODE_ID);
     let node_address =
-        sources.read_or_default("RNACOS_RAFT_NODE_ADDR", value_parsers::parse_host_port, || {
+        sources.read_or_else(&RNACOS_RAFT_NODE_ADDR, || {
             // An unspecified address can be used for listening but not for connecting.
             let host = if grpc.ip().is_unspecified() {
                 IpAddr::from([127, 0, 0, 1])
@@ -298,178 +250,95 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
             SocketAddr::new(host, grpc.port()).to_string()
         });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
-    let join_address = sources.read_optional("RNACOS_RAFT_JOIN_ADDR", value_parsers::parse_host_port);
+    let join_address = sources.read_optional(&RNACOS_RAFT_JOIN_ADDR);
     // The r-nacos Helm chart sets the join address of every pod to the first pod, so node 1 must bootstrap the cluster
     // instead of joining itself.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
-    let members = sources.read_optional("RNACOS_RAFT_MEMBERS", value_parsers::parse_addresses);
+    let members = sources.read_optional(&RNACOS_RAFT_MEMBERS);
     let members = members.into_iter().flatten();
     let members: Vec<_> = members
         .map(|one| if is_own(&one) { node_address.clone() } else { one })
         .collect();
-    let auto_init = sources.read_or_default("RNACOS_RAFT_AUTO_INIT", value_parsers::parse_boolean, || {
+    let auto_init = sources.read_or_else(&RNACOS_RAFT_AUTO_INIT, || {
         is_founder && members.is_empty()
     });
     let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
     if !members.is_empty() && (auto_init || join_address.is_some()) {
         sources.report_error(
-            "RNACOS_RAFT_MEMBERS",
+            RNACOS_RAFT_MEMBERS.name,
             "the member list already determines which node bootstraps the cluster and which nodes join: remove \
              RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR",
         );
     }
     if auto_init && join_address.is_some() {
         sources.report_error(
-            "RNACOS_RAFT_AUTO_INIT",
+            RNACOS_RAFT_AUTO_INIT.name,
             "a node can either bootstrap a cluster (RNACOS_RAFT_AUTO_INIT=true) or join one (RNACOS_RAFT_JOIN_ADDR), \
              not both",
         );
     }
-    let token = sources.read_optional("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
-    let peer_tls = read_peer_tls(sources);
-    let level = |text: &str| {
-        let parsed = value_parsers::parse_integer_in_range(text, FEATURE_LEVEL_FLOOR.into(), 1_000);
-        parsed.map_err(|expected| {
-            format!(
-                "{expected}, because this version runs no lower feature level: remove the setting, or set it to \
-                 {FEATURE_LEVEL_FLOOR} to allow a downgrade to 0.{FEATURE_LEVEL_FLOOR}"
-            )
-        })
-    };
-    let level_max = sources.read_optional("RNACOS_FEATURE_LEVEL_MAX", level);
+    let token = sources.read_optional(&RNACOS_CLUSTER_TOKEN);
+    let peer_tls = sources.read(&RNACOS_PEER_TLS);
+    let level_max = sources.read_optional(&RNACOS_FEATURE_LEVEL_MAX);
     Cluster {
-        name: sources.read_optional("RNACOS_CLUSTER_NAME", value_parsers::parse_display_name),
-        colour: sources.read_optional("RNACOS_CLUSTER_COLOUR", value_parsers::parse_colour),
+        name: sources.read_optional(&RNACOS_CLUSTER_NAME),
+        colour: sources.read_optional(&RNACOS_CLUSTER_COLOUR),
         node_id,
         node_address,
-        client_address: sources.read_optional("RNACOS_CLIENT_ADDR", value_parsers::parse_client_address),
+        client_address: sources.read_optional(&RNACOS_CLIENT_ADDR),
         auto_init,
         join_address,
         members,
         peer_tls,
         token,
         feature_level_max: level_max.and_then(|level| u32::try_from(level).ok()),
-        is_in_maintenance: read_maintenance(sources, node_id),
+        is_in_maintenance: sources.read_optional(&RNACOS_MAINTENANCE_NODES).is_some_and(|nodes| nodes.includes(node_id)),
         bootstrap_refusal: None,
         start_refusal: None,
     }
 }
 
-fn read_peer_tls(sources: &mut Sources) -> Option<PeerTls> {
-    let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "off" => Ok(None),
-        "prefer" => Ok(Some(false)),
-        "require" => Ok(Some(true)),
-        _ => Err("expected off, prefer or require".to_owned()),
-    };
-    let required = sources
-        .read_optional("RNACOS_PEER_TLS", mode)
-        .unwrap_or(Some(false));
-    required.map(|required| PeerTls { required })
-}
-
-fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {
-    let includes_node = |text: &str| match text {
-        "all" => Ok(true),
-        _ => text.split(',').try_fold(false, |found, id| {
-            Ok(value_parsers::parse_node_id(id.trim())? == node_id || found)
-        }),
-    };
-    sources
-        .read_optional("RNACOS_MAINTENANCE_NODES", includes_node)
-        .unwrap_or_default()
-}
-
 fn read_config_settings(sources: &mut Sources) -> Config {
-    let content = |text: &str| {
-        value_parsers::parse_byte_size(text)
-            .and_then(|n| value_parsers::parse_integer_in_range(&n.to_string(), 1, CONTENT_BYTES_MAX))
-    };
-    let history = |text: &str| value_parsers::parse_integer_in_range(text, 1, 10_000);
-    let consistency = |text: &str| {
-        let consistency = Consistency::parse(&text.to_ascii_lowercase());
-        consistency.ok_or_else(|| "expected local or linearizable".to_owned())
-    };
     let content_bytes_max =
-        sources.read_or_default("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
-    let history_max = sources.read_or_default("RNACOS_CONFIG_HISTORY_MAX", history, || 100);
+        sources.read(&RNACOS_CONFIG_MAX_CONTENT);
+    let history_max = sources.read(&RNACOS_CONFIG_HISTORY_MAX);
     Config {
         content_bytes_max: usize::try_from(content_bytes_max).unwrap_or(usize::MAX),
         history_max: u32::try_from(history_max).unwrap_or(u32::MAX),
-        default_consistency: sources.read_or_default(
-            "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
-            consistency,
-            Consistency::default,
-        ),
+        default_consistency: sources.read(&RNACOS_CONFIG_DEFAULT_CONSISTENCY),
     }
 }
 
 fn read_naming_settings(sources: &mut Sources, network: &Network) -> Naming {
-    let proxies = |text: &str| match text {
-        "none" => Ok(Vec::new()),
-        _ => value_parsers::parse_networks(text),
-    };
     // A trusted range can also contain applications that connect directly, whose exits must not look like a proxy failure.
     let mut single_proxies = network.trusted_proxies.clone();
     single_proxies.retain(|proxy| proxy.is_single_address());
-    let checks = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "off" => Ok(HealthChecks::Off),
-        "tcp" => Ok(HealthChecks::Tcp),
-        "all" => Ok(HealthChecks::All),
-        _ => Err("expected off, tcp or all".to_owned()),
-    };
-    let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
-    let metadata =
-        |text: &str| value_parsers::parse_integer_in_range(text, 1, METADATA_MAX as u64).map(|n| n as usize);
     Naming {
-        health_checks: sources.read_optional("RNACOS_NAMING_HEALTH_CHECKS", checks),
+        health_checks: sources.read_optional(&RNACOS_NAMING_HEALTH_CHECKS),
         check_networks: sources
-            .read_optional(
-                "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
-                value_parsers::parse_networks,
-            )
+            .read_optional(&RNACOS_NAMING_HEALTH_CHECK_NETWORKS)
             .unwrap_or_default(),
-        check_ports: sources
-            .read_optional(
-                "RNACOS_NAMING_HEALTH_CHECK_PORTS",
-                value_parsers::parse_port_ranges,
-            )
-            .unwrap_or_else(|| vec![1..=u16::MAX]),
+        check_ports: sources.read(&RNACOS_NAMING_HEALTH_CHECK_PORTS),
         keep_lost: sources
-            .read_optional("RNACOS_NAMING_KEEP_LOST", proxies)
+            .read_optional(&RNACOS_NAMING_KEEP_LOST)
             .unwrap_or(single_proxies),
-        keep_empty_services: sources.read_or_default(keep, value_parsers::parse_boolean, || true),
-        metadata_max: sources.read_or_default("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
+        keep_empty_services: sources.read(&RNACOS_NAMING_KEEP_EMPTY_SERVICES),
+        metadata_max: sources.read(&RNACOS_NAMING_METADATA_MAX) as usize,
     }
 }
 
 fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Operation {
-    let timeout = |text: &str| value_parsers::parse_integer_in_range(text, 100, 60_000);
-    let stop = |text: &str| value_parsers::parse_integer_in_range(text, 1, 600);
-    let format = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "text" => Ok(LogFormat::Text),
-        "json" => Ok(LogFormat::Json),
-        _ => Err("expected text or json".to_owned()),
-    };
     Operation {
-        write_timeout: Duration::from_millis(sources.read_or_default(
-            "RNACOS_WRITE_TIMEOUT_MS",
-            timeout,
-            || 2_500,
-        )),
-        shutdown_timeout: Duration::from_secs(sources.read_or_default(
-            "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
-            stop,
-            || 10,
-        )),
+        write_timeout: Duration::from_millis(sources.read(&RNACOS_WRITE_TIMEOUT_MS)),
+        shutdown_timeout: Duration::from_secs(sources.read(&RNACOS_SHUTDOWN_TIMEOUT_SECOND)),
         memory_bytes,
-        metrics: sources.read_or_default("RNACOS_ENABLE_METRICS", value_parsers::parse_boolean, || true),
+        metrics: sources.read(&RNACOS_ENABLE_METRICS),
         webhook_networks: sources
-            .read_optional("RNACOS_WEBHOOK_NETWORKS", value_parsers::parse_networks)
+            .read_optional(&RNACOS_WEBHOOK_NETWORKS)
             .unwrap_or_default(),
-        http_proxy: sources.read_optional("RNACOS_HTTP_PROXY", value_parsers::parse_proxy_url),
-        no_proxy: sources.read_optional("RNACOS_NO_PROXY", super::proxy::parse_no_proxy),
-        log_filter: sources.read_or_default("RUST_LOG", value_parsers::parse_string, || "info".to_owned()),
-        log_format: sources.read_or_default("RNACOS_LOG_FORMAT", format, LogFormat::default),
+        http_proxy: sources.read_optional(&RNACOS_HTTP_PROXY),
+        no_proxy: sources.read_optional(&RNACOS_NO_PROXY),
+        log_filter: sources.read(&RUST_LOG),
+        log_format: sources.read(&RNACOS_LOG_FORMAT),
     }
 }

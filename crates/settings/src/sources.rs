@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::definitions::{SETTINGS, UNSUPPORTED_VARIABLES, find};
+use super::declaration::{Declaration, Optional, WithDefault};
+use super::definitions::{RNACOS_NACOS_COMPAT, SETTINGS, find};
+use super::unsupported::UNSUPPORTED_VARIABLES;
 use super::existing_data::ExistingData;
 use super::{env_file, service_links, value_parsers};
 
@@ -188,7 +190,7 @@ impl Sources {
     }
 
     pub(super) fn is_nacos_mode(&self) -> bool {
-        self.value(super::nacos::compat::MODE_SETTING)
+        self.value(RNACOS_NACOS_COMPAT.name)
             .is_some_and(|value| value_parsers::is_true(&value))
     }
 
@@ -212,28 +214,28 @@ impl Sources {
     }
 
     /// The value of a setting, or its default.
-    pub(super) fn read_or_default<T: fmt::Display>(
-        &mut self,
-        name: &'static str,
-        parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
-        default: impl FnOnce() -> T,
-    ) -> T {
-        self.read_optional(name, parse).unwrap_or_else(|| {
+    pub(super) fn read<T>(&mut self, setting: &WithDefault<T>) -> T {
+        self.read_optional(setting).unwrap_or_else(|| setting.default_value())
+    }
+
+    /// The value of a setting, or a computed default.
+    pub(super) fn read_or_else<T: fmt::Display>(&mut self, setting: &Optional<T>, default: impl FnOnce() -> T) -> T {
+        self.read_optional(setting).unwrap_or_else(|| {
             let default = default();
-            // The settings table only describes how the default is computed; show the computed value instead.
-            if let Some((_, shown, ValueSource::Default)) = self.effective_values.last_mut() {
-                *shown = default.to_string();
-            }
+            // The declaration only describes how the default is computed; show the computed value instead.
+            self.show_default(&[setting.name], &default.to_string());
             default
         })
     }
 
-    /// The value of an optional setting. An invalid value is recorded as an error and treated as unset.
-    pub(super) fn read_optional<T>(
-        &mut self,
-        name: &'static str,
-        parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
-    ) -> Option<T> {
+    /// The value of a setting, if it is set. An invalid value is recorded as an error and treated as unset.
+    pub(super) fn read_optional<T, const HAS_DEFAULT: bool>(&mut self, setting: &Declaration<T, HAS_DEFAULT>) -> Option<T> {
+        let text = self.read_text(setting.name)?;
+        self.parse(setting, &text)
+    }
+
+    /// The unparsed value of a setting, which is recorded for `--print-settings`.
+    pub(super) fn read_text(&mut self, name: &'static str) -> Option<String> {
         let setting = find(name).unwrap_or_else(|| panic!("{name} is missing from the settings table"));
         let Some((text, source)) = self.look_up(name) else {
             self.effective_values
@@ -245,19 +247,14 @@ impl Sources {
         } else {
             text.clone()
         };
-        self.effective_values
-            .push((name.to_owned(), shown.clone(), source.clone()));
-        match parse(&text) {
-            Ok(value) => Some(value),
-            Err(expected) => {
-                self.errors.push(SettingError {
-                    name: name.to_owned(),
-                    given: Some((shown, source)),
-                    expected,
-                });
-                None
-            }
-        }
+        self.effective_values.push((name.to_owned(), shown, source));
+        Some(text)
+    }
+
+    /// Parses the value of a setting, and records an error if it is invalid.
+    pub(super) fn parse<T, const HAS_DEFAULT: bool>(&mut self, setting: &Declaration<T, HAS_DEFAULT>, text: &str) -> Option<T> {
+        let parsed = (setting.parse)(text);
+        parsed.map_err(|expected| self.report_error(setting.name, &expected)).ok()
     }
 
     /// Returns the effective value of a variable, if it was set. The variable need not be a known setting.
@@ -270,7 +267,7 @@ impl Sources {
         self.look_up(name).is_some()
     }
 
-    /// Records that a value conflicts with another setting.
+    /// Records that a value is invalid, or conflicts with another setting.
     pub(super) fn report_error(&mut self, name: &'static str, expected: &str) {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
         let given = self.look_up(name).map(|(text, source)| {

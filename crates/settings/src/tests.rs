@@ -413,6 +413,16 @@ fn printed_settings_show_source_and_mask_secrets() {
 }
 
 #[test]
+fn help_lines_are_joined_with_spaces() {
+    let help = find("RNACOS_GRPC_PORT").unwrap().help;
+    assert_eq!(
+        help,
+        "Port of the gRPC API, also used between nodes. SDKs compute it as HTTP port + 1000: change it only if you \
+         also change it in the SDKs."
+    );
+}
+
+#[test]
 fn names_and_flags_are_unique_across_tables() {
     let mut names: Vec<_> = SETTINGS
         .iter()

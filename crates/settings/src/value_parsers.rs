@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo};
 
-use domain::model::Subnet;
+use super::{CONTENT_BYTES_MAX, Consistency, HealthChecks};
+use domain::model::{FEATURE_LEVEL_FLOOR, Subnet};
+use engine::telemetry::LogFormat;
+use engine::tls::peer::PeerTls;
 
 /// A string that is never shown, not even by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
@@ -63,6 +66,11 @@ pub(super) fn parse_secret(value: &str) -> ParseResult<Secret> {
     if value.len() < 8 {
         return Err("expected at least 8 characters".to_owned());
     }
+    Ok(Secret::new(value.to_owned()))
+}
+
+/// Accepts a secret of any length.
+pub(super) fn parse_any_secret(value: &str) -> ParseResult<Secret> {
     Ok(Secret::new(value.to_owned()))
 }
 
@@ -249,6 +257,104 @@ pub(super) fn parse_port_ranges(value: &str) -> ParseResult<Vec<RangeInclusive<u
     };
     let ranges: Option<Vec<_>> = value.split(',').map(range).collect();
     ranges.ok_or_else(|| "expected a comma-separated list of ports such as 80,8000-8999".to_owned())
+}
+
+pub(super) fn parse_networks_or_none(value: &str) -> ParseResult<Vec<Subnet>> {
+    match value {
+        "none" => Ok(Vec::new()),
+        _ => parse_networks(value),
+    }
+}
+
+/// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
+const MEMORY_BYTES_MIN: u64 = 64 << 20;
+
+pub(super) fn parse_memory_size(text: &str) -> ParseResult<usize> {
+    match parse_byte_size(text)? {
+        ..MEMORY_BYTES_MIN => Err("expected a size of at least 64MiB with a unit, such as 24GiB".to_owned()),
+        bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
+    }
+}
+
+pub(super) fn parse_content_size(value: &str) -> ParseResult<u64> {
+    let bytes = parse_byte_size(value)?;
+    parse_integer_in_range(&bytes.to_string(), 1, CONTENT_BYTES_MAX)
+}
+
+/// Parses a path prefix; `None` for those that are always served.
+pub(super) fn parse_context_path(value: &str) -> ParseResult<Option<String>> {
+    let is_segment = |it: &str| {
+        !it.trim_matches('.').is_empty() && it.chars().all(|c| c.is_ascii_alphanumeric() || "-_.~".contains(c))
+    };
+    match value.trim().trim_matches('/') {
+        "" | "nacos" => Ok(None),
+        path if path.split('/').all(is_segment) => Ok(Some(format!("/{path}"))),
+        _ => Err("expected a path of letters, digits and -_.~, such as /config".to_owned()),
+    }
+}
+
+/// Some nodes of a cluster, or all.
+pub(super) enum NodeSelection {
+    All,
+    Only(Vec<u64>),
+}
+
+impl NodeSelection {
+    pub(super) fn includes(&self, node_id: u64) -> bool {
+        match self {
+            NodeSelection::All => true,
+            NodeSelection::Only(ids) => ids.contains(&node_id),
+        }
+    }
+}
+
+pub(super) fn parse_node_selection(value: &str) -> ParseResult<NodeSelection> {
+    if value == "all" {
+        return Ok(NodeSelection::All);
+    }
+    let ids = value.split(',').map(|id| parse_node_id(id.trim()));
+    ids.collect::<Result<_, _>>().map(NodeSelection::Only)
+}
+
+pub(super) fn parse_feature_level(value: &str) -> ParseResult<u64> {
+    let parsed = parse_integer_in_range(value, FEATURE_LEVEL_FLOOR.into(), 1_000);
+    parsed.map_err(|expected| {
+        format!(
+            "{expected}, because this version runs no lower feature level: remove the setting, or set it to \
+             {FEATURE_LEVEL_FLOOR} to allow a downgrade to 0.{FEATURE_LEVEL_FLOOR}"
+        )
+    })
+}
+
+pub(super) fn parse_peer_tls(value: &str) -> ParseResult<Option<PeerTls>> {
+    match value.to_ascii_lowercase().as_str() {
+        "off" => Ok(None),
+        "prefer" => Ok(Some(PeerTls { required: false })),
+        "require" => Ok(Some(PeerTls { required: true })),
+        _ => Err("expected off, prefer or require".to_owned()),
+    }
+}
+
+pub(super) fn parse_consistency(value: &str) -> ParseResult<Consistency> {
+    let consistency = Consistency::parse(&value.to_ascii_lowercase());
+    consistency.ok_or_else(|| "expected local or linearizable".to_owned())
+}
+
+pub(super) fn parse_health_checks(value: &str) -> ParseResult<HealthChecks> {
+    match value.to_ascii_lowercase().as_str() {
+        "off" => Ok(HealthChecks::Off),
+        "tcp" => Ok(HealthChecks::Tcp),
+        "all" => Ok(HealthChecks::All),
+        _ => Err("expected off, tcp or all".to_owned()),
+    }
+}
+
+pub(super) fn parse_log_format(value: &str) -> ParseResult<LogFormat> {
+    match value.to_ascii_lowercase().as_str() {
+        "text" => Ok(LogFormat::Text),
+        "json" => Ok(LogFormat::Json),
+        _ => Err("expected text or json".to_owned()),
+    }
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
-use settings::{AUDIT_DAYS_DEFAULT, Settings};
+use settings::{Settings, default_audit_days};
 
 /// Age after which history rows are removed (docs/reference/limits.md, "Names and sizes").
 const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
@@ -156,7 +156,7 @@ fn read_retention_days(file: &Path) -> Result<u32, storage::StorageError> {
     let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
     Ok(text
         .and_then(|text| text.trim().parse().ok())
-        .unwrap_or(AUDIT_DAYS_DEFAULT))
+        .unwrap_or_else(default_audit_days))
 }
 
 /// `portion` builds the command for one batch of rows. Returns the number removed.

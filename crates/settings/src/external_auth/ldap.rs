@@ -3,27 +3,9 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::{
-    GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret,
-};
+use crate::definitions::*;
+use super::{GroupRoles, StoredSecret, read_stored_secret};
 use crate::{Sources, value_parsers};
-
-const LDAP_ENABLE_SETTING: &str = "RNACOS_LDAP_ENABLE";
-const LDAP_URL_SETTING: &str = "RNACOS_LDAP_URL";
-const STARTTLS_SETTING: &str = "RNACOS_LDAP_STARTTLS";
-const LDAP_CA_FILE_SETTING: &str = "RNACOS_LDAP_CA_FILE";
-const BIND_DN_SETTING: &str = "RNACOS_LDAP_BIND_DN";
-const BIND_PASSWORD_SETTING: &str = "RNACOS_LDAP_BIND_PASSWORD";
-const BIND_PASSWORD_FILE_SETTING: &str = "RNACOS_LDAP_BIND_PASSWORD_FILE";
-const USER_BASE_DN_SETTING: &str = "RNACOS_LDAP_USER_BASE_DN";
-const USER_FILTER_SETTING: &str = "RNACOS_LDAP_USER_FILTER";
-const USER_DN_SETTING: &str = "RNACOS_LDAP_USER_DN";
-const GROUP_BASE_DN_SETTING: &str = "RNACOS_LDAP_GROUP_BASE_DN";
-const GROUP_FILTER_SETTING: &str = "RNACOS_LDAP_GROUP_FILTER";
-const LDAP_ROLES_SETTING: &str = "RNACOS_LDAP_ROLES";
-const DEVELOPER_GROUP_SETTING: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
-const ADMIN_GROUP_SETTING: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
-const LDAP_DEFAULT_ROLE_SETTING: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 
 /// The LDAP directory, and how to look up users and their groups in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,28 +109,28 @@ struct RawLdapSettings {
 
 impl RawLdapSettings {
     fn from_sources(sources: &mut Sources) -> RawLdapSettings {
-        let enabled = sources.read_optional(LDAP_ENABLE_SETTING, value_parsers::parse_boolean);
-        let password = read_stored_secret(sources, BIND_PASSWORD_SETTING, BIND_PASSWORD_FILE_SETTING);
-        let mut text = |name| sources.read_optional(name, value_parsers::parse_string);
+        let enabled = sources.read_optional(&RNACOS_LDAP_ENABLE);
+        let password = read_stored_secret(sources, &RNACOS_LDAP_BIND_PASSWORD, &RNACOS_LDAP_BIND_PASSWORD_FILE);
+        let mut text = |name| sources.read_text(name);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
-            url: text(LDAP_URL_SETTING),
-            starttls: text(STARTTLS_SETTING),
-            ca_file: text(LDAP_CA_FILE_SETTING),
-            bind_dn: text(BIND_DN_SETTING),
+            url: text(RNACOS_LDAP_URL.name),
+            starttls: text(RNACOS_LDAP_STARTTLS.name),
+            ca_file: text(RNACOS_LDAP_CA_FILE.name),
+            bind_dn: text(RNACOS_LDAP_BIND_DN.name),
             password,
-            user_base: text(USER_BASE_DN_SETTING),
-            user_filter: text(USER_FILTER_SETTING),
-            user_dn: text(USER_DN_SETTING),
-            group_base: text(GROUP_BASE_DN_SETTING),
-            group_filter: text(GROUP_FILTER_SETTING),
-            roles: text(LDAP_ROLES_SETTING),
-            developers: text(DEVELOPER_GROUP_SETTING),
-            managers: text(ADMIN_GROUP_SETTING),
-            default_role: text(LDAP_DEFAULT_ROLE_SETTING),
+            user_base: text(RNACOS_LDAP_USER_BASE_DN.name),
+            user_filter: text(RNACOS_LDAP_USER_FILTER.name),
+            user_dn: text(RNACOS_LDAP_USER_DN.name),
+            group_base: text(RNACOS_LDAP_GROUP_BASE_DN.name),
+            group_filter: text(RNACOS_LDAP_GROUP_FILTER.name),
+            roles: text(RNACOS_LDAP_ROLES.name),
+            developers: text(RNACOS_LDAP_USER_DEVELOPER_GROUP.name),
+            managers: text(RNACOS_LDAP_USER_ADMIN_GROUP.name),
+            default_role: text(RNACOS_LDAP_USER_DEFAULT_ROLE.name),
         };
         if enabled == Some(true) && texts.url.is_none() {
-            sources.report_error(LDAP_URL_SETTING, "the URL of the LDAP server is missing");
+            sources.report_error(RNACOS_LDAP_URL.name, "the URL of the LDAP server is missing");
         }
         texts
     }
@@ -157,12 +139,12 @@ impl RawLdapSettings {
     /// because without the URL they have no effect in r-nacos either.
     fn setting_requiring_url(&self) -> Option<&'static str> {
         let given = [
-            (BIND_DN_SETTING, self.bind_dn.is_some()),
-            (BIND_PASSWORD_SETTING, self.password.is_some()),
-            (USER_DN_SETTING, self.user_dn.is_some()),
-            (GROUP_BASE_DN_SETTING, self.group_base.is_some()),
-            (GROUP_FILTER_SETTING, self.group_filter.is_some()),
-            (LDAP_ROLES_SETTING, self.roles.is_some()),
+            (RNACOS_LDAP_BIND_DN.name, self.bind_dn.is_some()),
+            (RNACOS_LDAP_BIND_PASSWORD.name, self.password.is_some()),
+            (RNACOS_LDAP_USER_DN.name, self.user_dn.is_some()),
+            (RNACOS_LDAP_GROUP_BASE_DN.name, self.group_base.is_some()),
+            (RNACOS_LDAP_GROUP_FILTER.name, self.group_filter.is_some()),
+            (RNACOS_LDAP_ROLES.name, self.roles.is_some()),
         ];
         given
             .into_iter()
@@ -179,20 +161,20 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     let Some(url) = &texts.url else {
         if let Some(name) = texts.setting_requiring_url() {
             sources.report_error(
-                LDAP_URL_SETTING,
+                RNACOS_LDAP_URL.name,
                 &format!("this setting is required when {name} is set"),
             );
         }
         return None;
     };
-    let urls = parse_or_report(sources, LDAP_URL_SETTING, url, parse_ldap_urls).unwrap_or_default();
+    let urls = sources.parse(&RNACOS_LDAP_URL, url).unwrap_or_default();
     let starttls = texts.starttls.as_deref();
     let starttls = starttls
-        .and_then(|text| parse_or_report(sources, STARTTLS_SETTING, text, value_parsers::parse_boolean));
+        .and_then(|text| sources.parse(&RNACOS_LDAP_STARTTLS, text));
     let starttls = starttls.unwrap_or(false);
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.report_error(
-            STARTTLS_SETTING,
+            RNACOS_LDAP_STARTTLS.name,
             "ldaps:// connections already use TLS: use ldap://, or remove this setting",
         );
     }
@@ -202,17 +184,17 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
             "this setting is required for {url}: set it to true to encrypt the connection, or to false to send \
              passwords in plaintext"
         );
-        sources.report_error(STARTTLS_SETTING, &choice);
+        sources.report_error(RNACOS_LDAP_STARTTLS.name, &choice);
     }
     let is_clear = |url: &LdapUrl| !url.is_tls && !starttls;
     if texts.ca_file.is_some() && urls.iter().any(is_clear) {
         sources.report_error(
-            LDAP_CA_FILE_SETTING,
+            RNACOS_LDAP_CA_FILE.name,
             "the LDAP connection does not use TLS: use ldaps://, or set RNACOS_LDAP_STARTTLS=true",
         );
     }
     let Some(user_base) = texts.user_base.clone() else {
-        sources.report_error(USER_BASE_DN_SETTING, "the base DN for users is missing");
+        sources.report_error(RNACOS_LDAP_USER_BASE_DN.name, "the base DN for users is missing");
         return None;
     };
     Some(Ldap {
@@ -230,19 +212,14 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
 fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: &str) -> Option<LdapLogin> {
     let filter = texts.user_filter.as_deref();
     let filter = match filter {
-        Some(text) => Some(parse_or_report(
-            sources,
-            USER_FILTER_SETTING,
-            text,
-            parse_filter_with_placeholder,
-        )?),
+        Some(text) => Some(sources.parse(&RNACOS_LDAP_USER_FILTER, text)?),
         None => None,
     };
     match (&texts.bind_dn, &texts.password) {
         (Some(dn), Some(password)) => {
             if texts.user_dn.is_some() {
                 sources.report_error(
-                    USER_DN_SETTING,
+                    RNACOS_LDAP_USER_DN.name,
                     "this setting conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: \
                      remove one of them",
                 );
@@ -250,7 +227,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
             Some(LdapLogin::Search {
                 dn: dn.clone(),
                 password: password.clone(),
-                filter: filter.unwrap_or_else(|| "(uid=%s)".to_owned()),
+                filter: filter.unwrap_or_else(|| RNACOS_LDAP_USER_FILTER.default_value()),
             })
         }
         (None, None) => {
@@ -267,13 +244,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
                 }
                 return Some(LdapLogin::Direct { dns, filter });
             };
-            let dn = parse_or_report(sources, USER_DN_SETTING, dn, |text| {
-                let expected = "expected a DN with %s in place of the username";
-                let has_name = text.contains("=%s");
-                has_name
-                    .then(|| text.to_owned())
-                    .ok_or_else(|| expected.to_owned())
-            })?;
+            let dn = sources.parse(&RNACOS_LDAP_USER_DN, dn)?;
             Some(LdapLogin::Direct {
                 dns: vec![dn],
                 filter,
@@ -281,14 +252,14 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
         }
         (Some(_), None) => {
             let expected = format!(
-                "{BIND_DN_SETTING} requires a password, in this setting or in {BIND_PASSWORD_FILE_SETTING}"
+                "{RNACOS_LDAP_BIND_DN} requires a password, in this setting or in {RNACOS_LDAP_BIND_PASSWORD_FILE}"
             );
-            sources.report_error(BIND_PASSWORD_SETTING, &expected);
+            sources.report_error(RNACOS_LDAP_BIND_PASSWORD.name, &expected);
             None
         }
         (None, Some(_)) => {
             sources.report_error(
-                BIND_DN_SETTING,
+                RNACOS_LDAP_BIND_DN.name,
                 "the LDAP bind DN is required when a bind password is set",
             );
             None
@@ -297,15 +268,10 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
 }
 
 fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String> {
-    let filter = parse_or_report(
-        sources,
-        GROUP_FILTER_SETTING,
-        texts.group_filter.as_deref()?,
-        parse_filter_with_placeholder,
-    );
+    let filter = sources.parse(&RNACOS_LDAP_GROUP_FILTER, texts.group_filter.as_deref()?);
     if texts.group_base.is_none() {
         sources.report_error(
-            GROUP_BASE_DN_SETTING,
+            RNACOS_LDAP_GROUP_BASE_DN.name,
             "the base DN for groups is required when RNACOS_LDAP_GROUP_FILTER is set",
         );
     }
@@ -314,7 +280,7 @@ fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<S
 
 fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
     let mut roles = match &texts.roles {
-        Some(text) => parse_or_report(sources, LDAP_ROLES_SETTING, text, parse_group_roles)?,
+        Some(text) => sources.parse(&RNACOS_LDAP_ROLES, text)?,
         None => GroupRoles::default(),
     };
     roles.add_groups(
@@ -323,12 +289,7 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
     );
     roles.add_groups("developer", texts.developers.as_deref().unwrap_or_default());
     if let Some(text) = &texts.default_role {
-        roles.of_all = Some(parse_or_report(
-            sources,
-            LDAP_DEFAULT_ROLE_SETTING,
-            text,
-            parse_r_nacos_role,
-        )?);
+        roles.of_all = Some(sources.parse(&RNACOS_LDAP_USER_DEFAULT_ROLE, text)?);
     }
     let bare = roles.groups().find(|(_, group)| !group.contains('='));
     if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
@@ -338,13 +299,13 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
             "the base DN for groups is required because group {group} is not a full DN: set this to the \
              parent DN of the group, or use its full DN"
         );
-        sources.report_error(GROUP_BASE_DN_SETTING, &expected);
+        sources.report_error(RNACOS_LDAP_GROUP_BASE_DN.name, &expected);
     }
     Some(roles)
 }
 
 /// Parses URLs separated by commas or spaces.
-fn parse_ldap_urls(text: &str) -> value_parsers::ParseResult<Vec<LdapUrl>> {
+pub(crate) fn parse_ldap_urls(text: &str) -> value_parsers::ParseResult<Vec<LdapUrl>> {
     let each = text.split([',', ' ']).filter(|text| !text.is_empty());
     let urls: Vec<LdapUrl> = each.map(parse_ldap_url).collect::<Result<_, _>>()?;
     if urls.is_empty() {
@@ -387,13 +348,21 @@ fn parse_ldap_url(text: &str) -> value_parsers::ParseResult<LdapUrl> {
 }
 
 /// Parses a search filter, which must contain `%s`. Otherwise it would find the same entry for every name.
-fn parse_filter_with_placeholder(text: &str) -> value_parsers::ParseResult<String> {
+pub(crate) fn parse_filter_with_placeholder(text: &str) -> value_parsers::ParseResult<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
     if !is_filter || !text.contains("=%s") {
         return Err(
             "expected a filter in parentheses with %s in place of the name, such as (uid=%s)".to_owned(),
         );
+    }
+    Ok(text.to_owned())
+}
+
+/// Parses a DN, which must contain `%s`.
+pub(crate) fn parse_dn_with_placeholder(text: &str) -> value_parsers::ParseResult<String> {
+    if !text.contains("=%s") {
+        return Err("expected a DN with %s in place of the username".to_owned());
     }
     Ok(text.to_owned())
 }

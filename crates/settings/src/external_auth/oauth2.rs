@@ -1,22 +1,10 @@
 //! The r-nacos variables for a plain OAuth 2 identity provider. As in r-nacos, they apply only if OAuth 2 is enabled.
 
-use super::oidc::{Oidc, Provider, parse_callback_url, parse_provider_url};
-use super::{GroupRoles, Secret, StoredSecret, parse_or_report, parse_r_nacos_role};
-use crate::{Sources, value_parsers};
-
-pub(super) const OAUTH2_ENABLE_SETTING: &str = "RNACOS_OAUTH2_ENABLE";
-const OAUTH2_CLIENT_ID_SETTING: &str = "RNACOS_OAUTH2_CLIENT_ID";
-const OAUTH2_CLIENT_SECRET_SETTING: &str = "RNACOS_OAUTH2_CLIENT_SECRET";
-const REDIRECT_URI_SETTING: &str = "RNACOS_OAUTH2_REDIRECT_URI";
-const SERVER_URL_SETTING: &str = "RNACOS_OAUTH2_SERVER_URL";
-const AUTHORIZATION_URL_SETTING: &str = "RNACOS_OAUTH2_AUTHORIZATION_URL";
-const TOKEN_URL_SETTING: &str = "RNACOS_OAUTH2_TOKEN_URL";
-const USERINFO_URL_SETTING: &str = "RNACOS_OAUTH2_USERINFO_URL";
-const OAUTH2_SCOPES_SETTING: &str = "RNACOS_OAUTH2_SCOPES";
-const USERNAME_CLAIM_SETTING: &str = "RNACOS_OAUTH2_USERNAME_CLAIM_NAME";
-const NICKNAME_CLAIM_SETTING: &str = "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME";
-const OAUTH2_DEFAULT_ROLE_SETTING: &str = "RNACOS_OAUTH2_USER_DEFAULT_ROLE";
-const BUTTON_LABEL_SETTING: &str = "RNACOS_OAUTH2_BUTTON";
+use crate::definitions::*;
+use super::oidc::{Oidc, Provider};
+use super::{GroupRoles, Secret, StoredSecret};
+use crate::Sources;
+use crate::declaration::Optional;
 
 /// The unparsed values of the OAuth 2 settings. All are read on every start, so that `--print-settings` shows them.
 struct RawOauth2Settings {
@@ -27,32 +15,29 @@ struct RawOauth2Settings {
     authorization: Option<String>,
     token: Option<String>,
     user_info: Option<String>,
-    scopes: Option<String>,
-    username_claim: Option<String>,
-    nickname_claim: Option<String>,
+    scopes: String,
+    username_claim: String,
+    nickname_claim: String,
     default_role: Option<String>,
     button: Option<String>,
 }
 
 impl RawOauth2Settings {
     fn from_sources(sources: &mut Sources) -> RawOauth2Settings {
-        let client_secret = sources.read_optional(OAUTH2_CLIENT_SECRET_SETTING, |text| {
-            Ok(Secret::new(text.to_owned()))
-        });
-        let mut text = |name| sources.read_optional(name, value_parsers::parse_string);
+        let client_secret = sources.read_optional(&RNACOS_OAUTH2_CLIENT_SECRET);
         RawOauth2Settings {
-            client_id: text(OAUTH2_CLIENT_ID_SETTING),
+            client_id: sources.read_optional(&RNACOS_OAUTH2_CLIENT_ID),
             client_secret,
-            redirect_uri: text(REDIRECT_URI_SETTING),
-            server: text(SERVER_URL_SETTING),
-            authorization: text(AUTHORIZATION_URL_SETTING),
-            token: text(TOKEN_URL_SETTING),
-            user_info: text(USERINFO_URL_SETTING),
-            scopes: text(OAUTH2_SCOPES_SETTING),
-            username_claim: text(USERNAME_CLAIM_SETTING),
-            nickname_claim: text(NICKNAME_CLAIM_SETTING),
-            default_role: text(OAUTH2_DEFAULT_ROLE_SETTING),
-            button: text(BUTTON_LABEL_SETTING),
+            redirect_uri: sources.read_text(RNACOS_OAUTH2_REDIRECT_URI.name),
+            server: sources.read_text(RNACOS_OAUTH2_SERVER_URL.name),
+            authorization: sources.read_text(RNACOS_OAUTH2_AUTHORIZATION_URL.name),
+            token: sources.read_text(RNACOS_OAUTH2_TOKEN_URL.name),
+            user_info: sources.read_text(RNACOS_OAUTH2_USERINFO_URL.name),
+            scopes: sources.read(&RNACOS_OAUTH2_SCOPES),
+            username_claim: sources.read(&RNACOS_OAUTH2_USERNAME_CLAIM_NAME),
+            nickname_claim: sources.read(&RNACOS_OAUTH2_NICKNAME_CLAIM_NAME),
+            default_role: sources.read_text(RNACOS_OAUTH2_USER_DEFAULT_ROLE.name),
+            button: sources.read_optional(&RNACOS_OAUTH2_BUTTON),
         }
     }
 
@@ -60,61 +45,56 @@ impl RawOauth2Settings {
     fn endpoint_url(
         &self,
         sources: &mut Sources,
-        name: &'static str,
+        setting: &Optional<String>,
         given: Option<&String>,
         path: &str,
     ) -> Option<String> {
         let server = self.server.as_deref().map(|server| server.trim_end_matches('/'));
         let Some(text) = given.cloned().or_else(|| Some(format!("{}{path}", server?))) else {
             sources.report_error(
-                name,
-                &format!("this endpoint URL is required when {SERVER_URL_SETTING} is not set"),
+                setting.name,
+                &format!("this endpoint URL is required when {RNACOS_OAUTH2_SERVER_URL} is not set"),
             );
             return None;
         };
-        let name = if given.is_some() { name } else { SERVER_URL_SETTING };
-        parse_or_report(sources, name, &text, parse_provider_url)
+        let origin = if given.is_some() { setting } else { &RNACOS_OAUTH2_SERVER_URL };
+        sources.parse(origin, &text)
     }
 }
 
 /// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
-    let is_on = sources.read_or_default(OAUTH2_ENABLE_SETTING, value_parsers::parse_boolean, || false);
+    let is_on = sources.read(&RNACOS_OAUTH2_ENABLE);
     let texts = RawOauth2Settings::from_sources(sources);
     if !is_on {
         return None;
     }
     for name in [
-        OAUTH2_CLIENT_ID_SETTING,
-        OAUTH2_CLIENT_SECRET_SETTING,
-        REDIRECT_URI_SETTING,
+        RNACOS_OAUTH2_CLIENT_ID.name,
+        RNACOS_OAUTH2_CLIENT_SECRET.name,
+        RNACOS_OAUTH2_REDIRECT_URI.name,
     ] {
         if !sources.is_set(name) {
-            sources.report_error(name, &format!("required by {OAUTH2_ENABLE_SETTING}"));
+            sources.report_error(name, &format!("required by {RNACOS_OAUTH2_ENABLE}"));
         }
     }
     let authorization = texts.endpoint_url(
         sources,
-        AUTHORIZATION_URL_SETTING,
+        &RNACOS_OAUTH2_AUTHORIZATION_URL,
         texts.authorization.as_ref(),
         "/oauth/authorize",
     );
-    let token = texts.endpoint_url(sources, TOKEN_URL_SETTING, texts.token.as_ref(), "/oauth/token");
+    let token = texts.endpoint_url(sources, &RNACOS_OAUTH2_TOKEN_URL, texts.token.as_ref(), "/oauth/token");
     let user_info = texts.endpoint_url(
         sources,
-        USERINFO_URL_SETTING,
+        &RNACOS_OAUTH2_USERINFO_URL,
         texts.user_info.as_ref(),
         "/oauth/userinfo",
     );
-    let redirect_url = parse_or_report(
-        sources,
-        REDIRECT_URI_SETTING,
-        texts.redirect_uri.as_deref()?,
-        parse_callback_url,
-    );
+    let redirect_url = sources.parse(&RNACOS_OAUTH2_REDIRECT_URI, texts.redirect_uri.as_deref()?);
     let mut roles = GroupRoles::default();
     if let Some(text) = &texts.default_role {
-        roles.of_all = parse_or_report(sources, OAUTH2_DEFAULT_ROLE_SETTING, text, parse_r_nacos_role);
+        roles.of_all = sources.parse(&RNACOS_OAUTH2_USER_DEFAULT_ROLE, text);
     }
     let user_info = user_info?;
     Some(Oidc {
@@ -127,9 +107,9 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         client_id: texts.client_id?,
         client_secret: StoredSecret::Text(texts.client_secret?),
         redirect_url: redirect_url?,
-        scopes: texts.scopes.unwrap_or_else(|| "openid profile".to_owned()),
-        user_claims: vec![texts.username_claim.unwrap_or_else(|| "username".to_owned())],
-        display_name_claim: texts.nickname_claim.unwrap_or_else(|| "name".to_owned()),
+        scopes: texts.scopes,
+        user_claims: vec![texts.username_claim],
+        display_name_claim: texts.nickname_claim,
         groups_claim: "groups".to_owned(),
         roles,
         button: texts.button,

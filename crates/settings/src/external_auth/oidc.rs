@@ -1,19 +1,8 @@
 //! Settings of the identity provider.
 
-use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
+use crate::definitions::*;
+use super::{GroupRoles, StoredSecret, read_stored_secret};
 use crate::{Sources, value_parsers};
-
-const ISSUER_SETTING: &str = "RNACOS_OIDC_ISSUER";
-const OIDC_CLIENT_ID_SETTING: &str = "RNACOS_OIDC_CLIENT_ID";
-const OIDC_CLIENT_SECRET_SETTING: &str = "RNACOS_OIDC_CLIENT_SECRET";
-const CLIENT_SECRET_FILE_SETTING: &str = "RNACOS_OIDC_CLIENT_SECRET_FILE";
-const OIDC_SCOPES_SETTING: &str = "RNACOS_OIDC_SCOPES";
-const USER_CLAIM_SETTING: &str = "RNACOS_OIDC_USER_CLAIM";
-const GROUPS_CLAIM_SETTING: &str = "RNACOS_OIDC_GROUPS_CLAIM";
-const OIDC_ROLES_SETTING: &str = "RNACOS_OIDC_ROLES";
-const BUTTON_LABEL_SETTING: &str = "RNACOS_OIDC_BUTTON";
-const REDIRECT_URL_SETTING: &str = "RNACOS_OIDC_REDIRECT_URL";
-const AUDIENCE_SETTING: &str = "RNACOS_OIDC_AUDIENCE";
 
 /// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
 pub const CALLBACK_PATHS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
@@ -107,9 +96,9 @@ struct RawOidcSettings {
     client_id: Option<String>,
     client_secret: Option<StoredSecret>,
     redirect_url: Option<String>,
-    scopes: Option<String>,
+    scopes: String,
     user_claim: Option<String>,
-    groups_claim: Option<String>,
+    groups_claim: String,
     roles: Option<GroupRoles>,
     button: Option<String>,
     audience: Option<String>,
@@ -117,26 +106,17 @@ struct RawOidcSettings {
 
 impl RawOidcSettings {
     fn from_sources(sources: &mut Sources) -> RawOidcSettings {
-        let scopes = |text: &str| {
-            let has_id = text.split_whitespace().any(|scope| scope == "openid");
-            let expected = "expected space-separated scopes that include `openid`";
-            has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
-        };
         RawOidcSettings {
-            issuer: sources.read_optional(ISSUER_SETTING, parse_provider_url),
-            client_id: sources.read_optional(OIDC_CLIENT_ID_SETTING, value_parsers::parse_string),
-            client_secret: read_stored_secret(
-                sources,
-                OIDC_CLIENT_SECRET_SETTING,
-                CLIENT_SECRET_FILE_SETTING,
-            ),
-            redirect_url: sources.read_optional(REDIRECT_URL_SETTING, parse_callback_url),
-            scopes: sources.read_optional(OIDC_SCOPES_SETTING, scopes),
-            user_claim: sources.read_optional(USER_CLAIM_SETTING, value_parsers::parse_string),
-            groups_claim: sources.read_optional(GROUPS_CLAIM_SETTING, value_parsers::parse_string),
-            roles: sources.read_optional(OIDC_ROLES_SETTING, parse_group_roles),
-            button: sources.read_optional(BUTTON_LABEL_SETTING, value_parsers::parse_display_name),
-            audience: sources.read_optional(AUDIENCE_SETTING, value_parsers::parse_string),
+            issuer: sources.read_optional(&RNACOS_OIDC_ISSUER),
+            client_id: sources.read_optional(&RNACOS_OIDC_CLIENT_ID),
+            client_secret: read_stored_secret(sources, &RNACOS_OIDC_CLIENT_SECRET, &RNACOS_OIDC_CLIENT_SECRET_FILE),
+            redirect_url: sources.read_optional(&RNACOS_OIDC_REDIRECT_URL),
+            scopes: sources.read(&RNACOS_OIDC_SCOPES),
+            user_claim: sources.read_optional(&RNACOS_OIDC_USER_CLAIM),
+            groups_claim: sources.read(&RNACOS_OIDC_GROUPS_CLAIM),
+            roles: sources.read_optional(&RNACOS_OIDC_ROLES),
+            button: sources.read_optional(&RNACOS_OIDC_BUTTON),
+            audience: sources.read_optional(&RNACOS_OIDC_AUDIENCE),
         }
     }
 }
@@ -145,24 +125,24 @@ impl RawOidcSettings {
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let texts = RawOidcSettings::from_sources(sources);
     let all = [
-        ISSUER_SETTING,
-        OIDC_CLIENT_ID_SETTING,
-        OIDC_CLIENT_SECRET_SETTING,
-        CLIENT_SECRET_FILE_SETTING,
-        REDIRECT_URL_SETTING,
-        OIDC_SCOPES_SETTING,
-        USER_CLAIM_SETTING,
-        GROUPS_CLAIM_SETTING,
-        OIDC_ROLES_SETTING,
-        BUTTON_LABEL_SETTING,
-        AUDIENCE_SETTING,
+        RNACOS_OIDC_ISSUER.name,
+        RNACOS_OIDC_CLIENT_ID.name,
+        RNACOS_OIDC_CLIENT_SECRET.name,
+        RNACOS_OIDC_CLIENT_SECRET_FILE.name,
+        RNACOS_OIDC_REDIRECT_URL.name,
+        RNACOS_OIDC_SCOPES.name,
+        RNACOS_OIDC_USER_CLAIM.name,
+        RNACOS_OIDC_GROUPS_CLAIM.name,
+        RNACOS_OIDC_ROLES.name,
+        RNACOS_OIDC_BUTTON.name,
+        RNACOS_OIDC_AUDIENCE.name,
     ];
     let given = all.into_iter().find(|name| sources.is_set(name))?;
     for (name, is_given) in [
-        (ISSUER_SETTING, sources.is_set(ISSUER_SETTING)),
-        (OIDC_CLIENT_ID_SETTING, sources.is_set(OIDC_CLIENT_ID_SETTING)),
-        (OIDC_CLIENT_SECRET_SETTING, texts.client_secret.is_some()),
-        (REDIRECT_URL_SETTING, sources.is_set(REDIRECT_URL_SETTING)),
+        (RNACOS_OIDC_ISSUER.name, sources.is_set(RNACOS_OIDC_ISSUER.name)),
+        (RNACOS_OIDC_CLIENT_ID.name, sources.is_set(RNACOS_OIDC_CLIENT_ID.name)),
+        (RNACOS_OIDC_CLIENT_SECRET.name, texts.client_secret.is_some()),
+        (RNACOS_OIDC_REDIRECT_URL.name, sources.is_set(RNACOS_OIDC_REDIRECT_URL.name)),
     ] {
         if !is_given {
             sources.report_error(name, &format!("this setting is required when {given} is set"));
@@ -173,13 +153,13 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         client_id: texts.client_id?,
         client_secret: texts.client_secret?,
         redirect_url: texts.redirect_url?,
-        scopes: texts.scopes.unwrap_or_else(|| "openid profile email".to_owned()),
+        scopes: texts.scopes,
         user_claims: match texts.user_claim {
             Some(claim) => vec![claim],
             None => ["preferred_username", "email", "sub"].map(str::to_owned).to_vec(),
         },
         display_name_claim: "name".to_owned(),
-        groups_claim: texts.groups_claim.unwrap_or_else(|| "groups".to_owned()),
+        groups_claim: texts.groups_claim,
         roles: texts.roles.unwrap_or_default(),
         button: texts.button,
         audience: texts.audience,
@@ -187,7 +167,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
 }
 
 /// Parses an HTTP URL without credentials.
-pub(super) fn parse_provider_url(text: &str) -> value_parsers::ParseResult<String> {
+pub(crate) fn parse_provider_url(text: &str) -> value_parsers::ParseResult<String> {
     let expected = || "expected a URL such as https://login.example.com".to_owned();
     let uri: http::Uri = text.parse().map_err(|_| expected())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
@@ -202,7 +182,7 @@ pub(super) fn parse_provider_url(text: &str) -> value_parsers::ParseResult<Strin
 }
 
 /// Parses a URL of this server that the provider may redirect users to.
-pub(super) fn parse_callback_url(text: &str) -> value_parsers::ParseResult<String> {
+pub(crate) fn parse_callback_url(text: &str) -> value_parsers::ParseResult<String> {
     let expected = format!(
         "expected a URL of this server that ends with {}",
         CALLBACK_PATHS[0]
@@ -213,4 +193,11 @@ pub(super) fn parse_callback_url(text: &str) -> value_parsers::ParseResult<Strin
     } else {
         Err(expected)
     }
+}
+
+pub(crate) fn parse_scopes(text: &str) -> value_parsers::ParseResult<String> {
+    if !text.split_whitespace().any(|scope| scope == "openid") {
+        return Err("expected space-separated scopes that include `openid`".to_owned());
+    }
+    Ok(text.to_owned())
 }

@@ -7,15 +7,14 @@ use std::io::ErrorKind;
 
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
+use crate::definitions::{RNACOS_API_LOGIN_TIMEOUT, RNACOS_NACOS_COMPAT};
 use super::properties::{Properties, Property, ReadFile};
-use crate::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S, TOKEN_TTL_S};
+use crate::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S};
 use crate::{GRPC_PORT_OFFSET, Sources, value_parsers};
 use domain::model::address::split_host_port;
 use domain::model::time_zone::parse_time_zone;
 
 /// The origin of the defaults of this mode.
-pub(crate) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
-const TOKEN_LIFETIME_SETTING: &str = "RNACOS_API_LOGIN_TIMEOUT";
 const GUIDE: &str = "docs/guides/migrate-from-docker-compose.md";
 const CHART_GUIDE: &str = "docs/operations/kubernetes.md#migrate-from-the-nacos-chart";
 
@@ -30,7 +29,7 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
     ("RNACOS_ENABLE_OPEN_API_AUTH", &["nacos.core.auth.enabled"]),
     ("RNACOS_ENABLE_ADMIN_AUTH", &["nacos.core.auth.admin.enabled"]),
     (
-        TOKEN_LIFETIME_SETTING,
+        RNACOS_API_LOGIN_TIMEOUT.name,
         &[
             "nacos.plugin.auth.nacos.token.expire.seconds",
             "nacos.core.auth.plugin.nacos.token.expire.seconds",
@@ -89,7 +88,7 @@ pub(crate) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals 
             .chain(members.map(|it| it.display().to_string()))
         {
             sources.warn_once(format!(
-                "the Nacos settings in {source} have no effect without {MODE_SETTING}=true"
+                "the Nacos settings in {source} have no effect without {RNACOS_NACOS_COMPAT}=true"
             ));
         }
         return Refusals::default();
@@ -99,7 +98,7 @@ pub(crate) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals 
         if let Some(Property { value, origin }) =
             nacos.get(names).filter(|it| !it.value.starts_with("tcp://"))
         {
-            if *setting == TOKEN_LIFETIME_SETTING {
+            if *setting == RNACOS_API_LOGIN_TIMEOUT.name {
                 adopt_token_lifetime(sources, &value, &origin);
             } else {
                 sources.adopt(setting, &value, &origin);
@@ -116,16 +115,16 @@ pub(crate) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals 
     sources.adopt(
         "RNACOS_HTTP_CONSOLE_PORT",
         if is_taken { "0" } else { "8080" },
-        MODE_SETTING,
+        RNACOS_NACOS_COMPAT.name,
     );
-    sources.adopt("RNACOS_ENABLE_ADMIN_AUTH", "true", MODE_SETTING);
+    sources.adopt("RNACOS_ENABLE_ADMIN_AUTH", "true", RNACOS_NACOS_COMPAT.name);
     if !sources.is_set("RNACOS_DATA_DIR") && !sources.is_set("RNACOS_CONFIG_DB_DIR") {
         sources.adopt(
             "RNACOS_DATA_DIR",
             &nacos.home.join("data/rnacos").to_string_lossy(),
-            MODE_SETTING,
+            RNACOS_NACOS_COMPAT.name,
         );
-        sources.adopt("RNACOS_REQUIRE_VOLUME", "true", MODE_SETTING);
+        sources.adopt("RNACOS_REQUIRE_VOLUME", "true", RNACOS_NACOS_COMPAT.name);
     }
     let mut bootstrap = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
     bootstrap.extend(protections::find_dropped(sources, &nacos));
@@ -379,16 +378,16 @@ fn adopt_time_zone(sources: &mut Sources, zone: &str, origin: &str) {
 /// Replaces a lifetime of tokens that is not allowed here with the nearest one that is, or else with the default.
 fn adopt_token_lifetime(sources: &mut Sources, value: &str, origin: &str) {
     let requested = value.trim().parse::<u64>().ok().filter(|seconds| *seconds > 0);
-    let seconds = requested.map_or(TOKEN_TTL_S, |seconds| {
+    let seconds = requested.map_or(RNACOS_API_LOGIN_TIMEOUT.default_value(), |seconds| {
         seconds.clamp(TOKEN_TTL_MIN_S, TOKEN_TTL_MAX_S)
     });
-    if requested != Some(seconds) && !sources.is_set(TOKEN_LIFETIME_SETTING) {
+    if requested != Some(seconds) && !sources.is_set(RNACOS_API_LOGIN_TIMEOUT.name) {
         sources.warn_once(format!(
             "the token lifetime {value} ({origin}) is not from {TOKEN_TTL_MIN_S} to {TOKEN_TTL_MAX_S} seconds, so \
-             tokens are valid for {seconds} seconds: to choose another, set {TOKEN_LIFETIME_SETTING}"
+             tokens are valid for {seconds} seconds: to choose another, set {RNACOS_API_LOGIN_TIMEOUT}"
         ));
     }
-    sources.adopt(TOKEN_LIFETIME_SETTING, &seconds.to_string(), origin);
+    sources.adopt(RNACOS_API_LOGIN_TIMEOUT.name, &seconds.to_string(), origin);
 }
 
 #[cfg(test)]
