@@ -23,6 +23,7 @@ const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("http", "crates/http/src"),
     ("service", "crates/service/src"),
     ("settings", "crates/settings/src"),
+    ("syntax", "crates/syntax/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];

@@ -1,4 +1,4 @@
-//! Configs, services, namespaces, users and locks: their rules, and the state that all nodes replicate.
+//! The data that all nodes replicate, and the rules for changing it: configs, services, namespaces, users and locks.
 //!
 //! This crate uses no clock, runtime or socket, so tests can run entire histories almost instantly. The runtime parts
 //! are in the crate `engine`. docs/internals/architecture.md describes the modules and their allowed dependencies.
@@ -10,7 +10,6 @@ pub mod application_data;
 pub mod archive;
 pub mod config;
 pub mod distro;
-pub mod environment_keys;
 pub mod follow;
 pub mod injected_bugs;
 pub mod kinds;

@@ -16,7 +16,8 @@ use domain::kinds::document::DocumentSnapshot;
 use domain::model::{Attributes, NamespaceId, validate};
 use domain::secret::reference;
 use domain::state::Reader;
-use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rule, Rules};
+use domain::syntax::{Mode, PATTERNS_MAX, Rule, Rules};
+use syntax::Format;
 use engine::error::{Error, Result};
 
 /// Content up to this size is checked on the request's thread, because the handover to another thread would cost more.

@@ -1,4 +1,4 @@
-//! `domain::environment_keys`: merging the contents of two namespaces.
+//! `syntax::environment_keys`: merging the contents of two namespaces.
 //!
 //! The input is a format, the marks, the source and the target, separated by `~~`.
 //!
@@ -8,9 +8,9 @@
 
 use std::collections::HashSet;
 
-use domain::environment_keys::{Content, Marks, merge};
-use domain::syntax::Format;
-use domain::syntax::outline::Outline;
+use syntax::environment_keys::{Content, Marks, merge};
+use syntax::Format;
+use syntax::outline::Outline;
 
 /// Checks the result of merging two contents.
 pub fn check(data: &[u8]) {

@@ -12,7 +12,7 @@ use domain::model::{NamespaceId, SecretPins};
 use domain::secret::reference::{self, PREFIX};
 use domain::secret::{Escape, SecretId, is_valid_name};
 use domain::state::{decode_secret, encode_secret};
-use domain::syntax::{Format, reference_position};
+use syntax::{Format, reference_position};
 use engine::secret_keys::KeyRing;
 
 /// Runs each parser on the input.

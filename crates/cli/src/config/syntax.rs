@@ -3,7 +3,7 @@
 use crate::output::warn;
 use client::Attributes;
 use domain::secret::reference;
-use domain::syntax::{self, Format};
+use syntax::Format;
 
 /// Warns if the content is invalid in the format of its config.
 pub(super) fn warn_about_syntax_error(group: &str, data_id: &str, content: &str, attributes: &Attributes) {

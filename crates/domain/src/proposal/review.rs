@@ -6,7 +6,7 @@ use super::attributes::{self, AttributeChange, ProposedAttributes};
 use super::prompt_or_skill_view::ResourceView;
 use super::{Proposal, ProposedChange, PublishedVersion};
 use crate::config::Publish;
-use crate::syntax::{self, Format};
+use crate::model::ConfigType;
 
 /// A proposal with its approval status, for display.
 #[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
@@ -102,6 +102,9 @@ pub struct ProposedContent {
     /// Type of the config.
     #[serde(skip_deserializing)]
     pub r#type: Option<&'static str>,
+    /// The type from which the service layer computes `syntax_error`; `None` without readable config content.
+    #[serde(skip)]
+    pub plaintext_type: Option<ConfigType>,
     /// The published content; `None` if there is none.
     pub live: Option<String>,
     /// MD5 of the published content; empty if there is none.
@@ -153,21 +156,8 @@ impl ProposedContent {
         let is_unencrypted = |publish: &&Publish| {
             publish.encrypted_data_key.is_empty() && !proposed.data_id.starts_with("cipher-")
         };
-        let format = publish
-            .filter(is_unencrypted)
-            .and_then(|publish| Format::for_config(publish.kind, &proposed.data_id));
-        let syntax_result = format.zip(content.as_deref()).map(|(format, text)| {
-            if proposed.secret_versions.is_empty() {
-                syntax::check(format, text)
-            } else {
-                syntax::check(
-                    format,
-                    &lossy_text(&crate::secret::reference::replace(text.as_bytes(), |_| None)),
-                )
-            }
-        });
         ProposedContent {
-            syntax_error: syntax_result.and_then(Result::err).map(|error| error.to_string()),
+            plaintext_type: publish.filter(is_unencrypted).map(|publish| publish.kind),
             content,
             r#type: publish.map(|publish| publish.kind.as_str()),
             live: live.map(|live| lossy_text(&live.content)),

@@ -21,7 +21,7 @@ use crate::routes::{Api, Call, Route, route_table};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
-use domain::environment_keys::Marks;
+use syntax::environment_keys::Marks;
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};

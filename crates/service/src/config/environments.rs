@@ -13,7 +13,7 @@ use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query};
-use domain::environment_keys::{Content, Marks, intended_differences, merge};
+use syntax::environment_keys::{Content, Marks, intended_differences, merge};
 use domain::model::{Md5, NamespaceId, Page, PageRequest};
 use engine::error::Result;
 

@@ -27,7 +27,7 @@ use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
-use domain::environment_keys::Marks;
+use syntax::environment_keys::Marks;
 use domain::kinds::CopyOperation;
 use domain::model::{ConfigKey, NamespaceId, Reason, reserved_names};
 use engine::error::{Error, Result};

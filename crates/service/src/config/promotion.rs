@@ -29,7 +29,7 @@ use domain::api::promotion::{
 use domain::application_data::ApplicationData;
 use domain::config::batch::BatchStepOperation;
 use domain::config::{Entry, VersionSelector, attribute_values};
-use domain::environment_keys::Marks;
+use syntax::environment_keys::Marks;
 use domain::model::{Attributes, ConfigKey, NamespaceId};
 use domain::namespace::Settings;
 use domain::secret::{SecretId, reference};

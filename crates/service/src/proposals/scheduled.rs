@@ -16,7 +16,7 @@ use crate::base::failure_log::FailureLog;
 use crate::base::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
 use domain::state::Event;
-use domain::syntax::without_content_excerpt;
+use syntax::without_content_excerpt;
 use engine::clock;
 use engine::error::{Error, Result};
 

@@ -13,8 +13,10 @@ pub use domain::api::proposals::{ApprovalRulesView, ListedProposal};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::exemptions::Exemption;
-use domain::proposal::review::{ProposalView, ProposedContent};
-use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
+use domain::proposal::review::{ProposalView, ProposedContent, lossy_text};
+use domain::secret::reference;
+use syntax::Format;
+use domain::proposal::{ProposedChange, EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
 use domain::state::{ReadError, Reader};
 use engine::clock;
 use engine::error::Result;
@@ -106,7 +108,11 @@ impl Proposals {
         let proposal = with_visible_configs(&self.state, &self.access, caller, proposal);
         read_storage(&self.state, move |state| {
             let _permit = permit;
-            state.contents_for_review(&proposal)
+            let mut contents = state.contents_for_review(&proposal)?;
+            for (proposed, change) in contents.iter_mut().zip(&proposal.configs) {
+                proposed.syntax_error = find_syntax_error(proposed, change);
+            }
+            Ok(contents)
         })
         .await
     }
@@ -277,4 +283,16 @@ fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTre
         ControlFlow::Continue(())
     })?;
     Ok(changes_by_writer)
+}
+
+/// The first syntax error in proposed content. References to secrets are masked before the check.
+fn find_syntax_error(proposed: &ProposedContent, change: &ProposedChange) -> Option<String> {
+    let format = Format::for_config(proposed.plaintext_type?, &change.data_id)?;
+    let text = proposed.content.as_deref()?;
+    let checked = if change.secret_versions.is_empty() {
+        syntax::check(format, text)
+    } else {
+        syntax::check(format, &lossy_text(&reference::replace(text.as_bytes(), |_| None)))
+    };
+    checked.err().map(|error| error.to_string())
 }

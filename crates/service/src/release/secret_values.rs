@@ -1,4 +1,4 @@
-//! Checks whether an application's config parser would change or reject the value of a secret. `domain::syntax::reference_position`
+//! Checks whether an application's config parser would change or reject the value of a secret. `syntax::reference_position`
 //! explains why the warnings do not reveal the value.
 
 use std::collections::BTreeSet;
@@ -11,8 +11,9 @@ use domain::config::batch::StoredConfigVersions;
 use domain::config::{Publish, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, ConfigType};
 use domain::secret::SecretId;
-use domain::syntax::reference_position::{self, Fidelity, Place};
-use domain::syntax::{Format, Mode};
+use syntax::reference_position::{self, Fidelity, Place};
+use domain::syntax::Mode;
+use syntax::Format;
 use engine::error::{Error, Result};
 
 impl Releases {

@@ -10,7 +10,7 @@ use domain::config::ApprovalView;
 use domain::kinds::StoredKind;
 use domain::proposal::Rule;
 use domain::state::Record;
-use domain::syntax::without_content_excerpt;
+use syntax::without_content_excerpt;
 
 /// Maximum number of changes in a message. An import of up to this many configs fits into one message.
 pub(super) const CHANGES_PER_MESSAGE_MAX: usize = 10_000;

@@ -7,10 +7,10 @@ use crate::config::Configs;
 use domain::api::promotion::PromotionReason;
 use domain::application_data::is_mapping_name;
 use domain::config::Entry;
-use domain::environment_keys::{self, Content, HoldReason, Marks, Merged};
+use syntax::environment_keys::{self, Content, HoldReason, Marks, Merged};
 use domain::follow::{application_names, keep_providers};
 use domain::model::{Attributes, ConfigKey, Reason};
-use domain::syntax::Format;
+use syntax::Format;
 use engine::error::{Error, Result};
 
 pub(super) struct PromotedContent {

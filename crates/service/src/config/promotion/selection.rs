@@ -7,7 +7,7 @@ use crate::config::{Configs, RawConfigName};
 use domain::access::Kind;
 use domain::api::promotion::{PromotionRequest, SelectedConfig};
 use domain::config::{Pattern, Query};
-use domain::environment_keys::Marks;
+use syntax::environment_keys::Marks;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 

@@ -193,22 +193,6 @@ fn format_follows_type_or_extension() {
 }
 
 #[test]
-fn first_matching_pattern_selects_mode() {
-    let rule = |data_id: &str, mode| Rule {
-        data_id: data_id.to_owned(),
-        mode,
-    };
-    let rules = Rules {
-        mode: Mode::Warn,
-        patterns: vec![rule("a*.yaml", Mode::Off), rule("*.yaml", Mode::Refuse)],
-    };
-    let modes = ["ab.yaml", "b.yaml", "b.json"].map(|data_id| rules.mode_for_data_id(data_id));
-    assert_eq!(modes, [Mode::Off, Mode::Refuse, Mode::Warn]);
-    let text = serde_json::to_string(&rules).expect("JSON");
-    assert_eq!(serde_json::from_str::<Rules>(&text).expect("rules"), rules);
-}
-
-#[test]
 fn message_can_be_truncated_before_content_excerpt() {
     let error = super::check(super::Format::Yaml, "sk-live: 1\nsk-live: 2\n").expect_err("a double key");
     let message = format!("no valid reason: none; {error}");

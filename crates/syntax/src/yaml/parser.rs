@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::SourcePosition;
 use super::scanner::{Scanner, Span, Style, Token};
-use crate::syntax::PositionedError;
+use crate::PositionedError;
 
 /// Maximum nesting depth. SnakeYAML rejects more than 50 levels.
 const DEPTH_MAX: usize = 1_000;

@@ -5,9 +5,9 @@
 use std::collections::HashMap;
 
 use super::scanner::{Scanner, Span, Style, Token};
-use crate::syntax::outline::{Shape, Tree, without_indentation};
+use crate::outline::{Shape, Tree, without_indentation};
 
-pub(in crate::syntax) fn read(text: &str) -> Option<Tree> {
+pub(crate) fn read(text: &str) -> Option<Tree> {
     let chars = Vec::from_iter(text.chars());
     let mut reader = Reader {
         text,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::path;
-use crate::syntax::outline::properties::unescape;
+use crate::outline::properties::unescape;
 
 /// A set of marks. A mark covers a key and everything below it. `[*]` stands for any list item, and `*` for any text.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use crate::secret::{Escape, reference};
-use crate::syntax::{self, Format};
+use domain::secret::{Escape, reference};
+use crate::Format;
 
 /// The kind of place in which a reference stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -183,7 +183,7 @@ impl Place {
         let written = String::from_utf8_lossy(&written);
         let document = [open, before, &written, after, close].concat();
         let expected = [before, value, after].concat();
-        if syntax::check(format, &document).is_err() {
+        if crate::check(format, &document).is_err() {
             return Fidelity::Invalid;
         }
         let is_exact = match format {

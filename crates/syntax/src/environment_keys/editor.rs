@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::{Ambiguous, path};
-use crate::syntax::Format;
-use crate::syntax::outline::{CONTENT_BYTES_MAX, Key, Node, Outline, Shape};
+use crate::Format;
+use crate::outline::{CONTENT_BYTES_MAX, Key, Node, Outline, Shape};
 
 /// A node of the other content that the edited one does not have completely.
 pub(super) struct Addition {

@@ -9,7 +9,7 @@ use super::alignment::{KeyIndex, Translator};
 use super::editor::{Addition, Editor};
 use super::path::{self, Step};
 use super::{Ambiguous, Marks};
-use crate::syntax::outline::{Key, Node, Outline, Shape};
+use crate::outline::{Key, Node, Outline, Shape};
 
 /// The values of a merge. All keys are those of the source.
 #[derive(Default)]

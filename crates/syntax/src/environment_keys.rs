@@ -14,9 +14,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use self::alignment::{KeyIndex, with_whole_lists};
 pub use self::marks::Marks;
 use self::merger::Merger;
-use crate::syntax::Format;
-use crate::syntax::outline::properties::unescape;
-use crate::syntax::outline::{Key, Outline};
+use crate::Format;
+use crate::outline::properties::unescape;
+use crate::outline::{Key, Outline};
 
 /// The content of a config in one namespace.
 #[derive(Clone, Copy, Debug)]

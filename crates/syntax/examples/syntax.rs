@@ -4,7 +4,7 @@
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
-use domain::syntax::{self, Format};
+use syntax::Format;
 
 fn main() -> io::Result<()> {
     let mut texts = BufReader::new(io::stdin());

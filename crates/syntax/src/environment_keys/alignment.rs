@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::path::{self, Step};
 use super::{Ambiguous, Marks};
-use crate::syntax::Format;
-use crate::syntax::outline::{Key, Outline, Value};
+use crate::Format;
+use crate::outline::{Key, Outline, Value};
 
 /// Fields that name a list item.
 const IDENTITY_FIELDS: [&str; 5] = [".id", ".name", ".key", ".data-id", ".dataId"];

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use super::SourcePosition;
-use crate::syntax::PositionedError;
+use crate::PositionedError;
 
 /// Maximum length of a simple key, in characters.
 const SIMPLE_KEY_CHARS_MAX: usize = 1_024;
