@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use settings::{LoadedSettings, Settings};
 use engine::telemetry;
 use rnacos::server::{Server, Tuning};
+use settings::{LoadedSettings, Settings};
 
 /// The global allocator. With the C library's allocator, a write needs 20% more CPU time and 100,000 configs need 40
 /// MiB more memory, because its arenas retain free gaps between long-lived configs. mimalloc is as fast but retains 10

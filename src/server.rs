@@ -39,8 +39,8 @@ use engine::cluster::PeerServer;
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use settings::Settings;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);

@@ -15,10 +15,10 @@ use std::time::Duration;
 use anyhow::Context as _;
 use engine::listener::{self, ConnectionStreamKind, Limits};
 use engine::metrics::GrpcMetrics;
-use settings::Settings;
 use engine::shutdown::Shutdown;
 use harness::procfs;
 use rnacos::server::{Server, Tuning};
+use settings::Settings;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -17,8 +17,8 @@ use super::{Tuning, build_consensus_dependencies, start};
 use crate::service::Services;
 use domain::state::Reader;
 use engine::consensus::simulation::{LogRequests, SimulatedLog};
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use settings::Settings;
 
 /// A simulated node. It stops with its runtime.
 pub struct SimulatedNode {

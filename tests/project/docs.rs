@@ -22,11 +22,7 @@ fn generated_tables() -> [(&'static str, &'static str, String); 10] {
     let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [
         (settings, "settings", settings::settings_markdown()),
-        (
-            settings,
-            "not-taken",
-            settings::unsupported_variables_markdown(),
-        ),
+        (settings, "not-taken", settings::unsupported_variables_markdown()),
         (settings, "nacos", settings::nacos_variables_markdown()),
         (commands, "commands", cli::commands_markdown()),
         (commands, "exit-codes", cli::exit_codes_markdown()),

@@ -22,6 +22,7 @@ const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("grpc", "crates/grpc/src"),
     ("http", "crates/http/src"),
     ("service", "crates/service/src"),
+    ("sync", "crates/sync/src"),
     ("settings", "crates/settings/src"),
     ("syntax", "crates/syntax/src"),
     ("identity", "crates/identity/src"),
@@ -490,7 +491,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     let code = line.split("//").next().unwrap_or_default();
     let crates = SINGLE_MODULE_CRATES.iter().map(|(name, _)| name);
     let used = crates.filter(|name| {
-        let prefix = if ["dns", "grpc", "http", "service"].contains(name) {
+        let prefix = if ["dns", "grpc", "http", "service", "sync"].contains(name) {
             "rnacos_"
         } else {
             ""

@@ -6,8 +6,8 @@
 use std::net::SocketAddr;
 
 use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX};
-use settings::Settings;
 use rnacos::server::Tuning;
+use settings::Settings;
 
 use support::cluster::{Cluster, Node};
 use support::http::request;

@@ -6,12 +6,12 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use engine::consensus::simulation::LogRequests;
-use settings::Settings;
 use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use rnacos::server::simulation::SimulatedNode;
+use settings::Settings;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 

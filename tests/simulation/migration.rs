@@ -29,6 +29,7 @@ use tokio::time::sleep;
 use self::items::{CHANGING, Key, pick};
 use self::world::{Address, World, world};
 use crate::harness::{Verdict, data_directory, in_virtual_time, run_seeds, settings, start_node};
+use rnacos_sync::WithMigration as _;
 
 const STEPS: usize = 80;
 
@@ -256,8 +257,8 @@ async fn simulate(seed: u64) -> Verdict {
 }
 
 fn start_leader() -> JoinHandle<()> {
-    let services = world(|w| Arc::clone(&w.node.services.migration.sync_dependencies));
-    tokio::spawn(rnacos_service::follow::loops::leader::run(services))
+    let services = world(|w| Arc::clone(&w.node.services.migration().sync_dependencies));
+    tokio::spawn(rnacos_sync::follow::loops::leader::run(services))
 }
 
 async fn join(task: JoinHandle<()>) {

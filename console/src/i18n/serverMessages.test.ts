@@ -10,6 +10,7 @@ import { server } from './zh/serverMessages';
 const SHOWN = [
   'crates/http/src',
   'crates/service/src',
+  'crates/sync/src',
   ...[
     'access',
     'ai/copy.rs',

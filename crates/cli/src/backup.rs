@@ -18,8 +18,8 @@ use engine::backup::{
     Backup, BackupError, BackupItemCounts, BackupSecrets, EntryWithAuthor, Manifest, PartialBackup,
     VerifiedBackup,
 };
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 /// Path at which administrators can download a backup.
 const BACKUP_API_PATH: &str = "/v3/console/rnacos/backup";

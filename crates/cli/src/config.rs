@@ -36,8 +36,8 @@ use crate::{CommandResult, Context, Failure, Output, approval_column, inheritanc
 use client::{Config, ReleaseOptions};
 use domain::api::configs::FoundConfigJson;
 use domain::model::format_date_time;
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();

@@ -23,8 +23,8 @@ use engine::error::with_causes;
 use engine::listener::BindError;
 use engine::platform::{HangupSignal, StopSignals};
 use engine::secret_keys::generate_key;
-use settings::Settings;
 use engine::terminal::{print, print_error};
+use settings::Settings;
 
 /// Defaults that differ from those of a normal server. Flags override them.
 const DEFAULTS: [(&str, &str); 6] = [

@@ -28,7 +28,6 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
-use settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
 use migration::difference::DifferenceRule;
@@ -38,6 +37,7 @@ use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::skipped_data;
 use migration::sync::{RemoteRegistry, sync_key};
+use settings::Settings;
 
 /// Maximum number of items that have been read but not yet processed.
 const READ_AHEAD_ITEMS: usize = 64;

@@ -17,8 +17,8 @@ use domain::api::sync::{
 };
 use domain::follow::normalize_registry_address;
 use domain::model::without_credentials;
-use settings::Settings;
 use engine::terminal::{print, print_error};
+use settings::Settings;
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";

@@ -19,13 +19,13 @@ use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError, Reason};
 use domain::follow::{RegistryId, resembling_registries};
 use domain::model::validate;
-use settings::Settings;
 use migration::account_batches;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
 use migration::report::{ImportResultsJson, ItemImportResult, Outcome, Report, UNCONFIRMED_REASON};
 use migration::source::SourceError;
+use settings::Settings;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";

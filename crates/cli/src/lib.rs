@@ -62,8 +62,8 @@ use self::output::Output;
 use self::server_selection::ServerSelection;
 use client::ClientError;
 use engine::backup::BackupError;
-use settings::{LoadedSettings, Settings};
 use engine::terminal::{print, print_error};
+use settings::{LoadedSettings, Settings};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]

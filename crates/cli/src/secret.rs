@@ -15,8 +15,8 @@ use domain::api::releases::SecretRelease;
 use domain::secret::listing::ListedSecret;
 use engine::clock;
 use engine::secret_keys::generate_key;
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> CommandResult {
     let open = async |it: &SecretChange| {

@@ -10,8 +10,8 @@ use crate::output::warn;
 use crate::{CommandResult, Context, Failure, Output, callers, inheritance, typo_hints, watch};
 use client::{Address, ClientError, Instance};
 use domain::model::address;
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 /// How often, and at which interval, the removal of an ephemeral instance is checked.
 const REMOVAL_CHECKS: usize = 8;

@@ -27,7 +27,9 @@ fn spawn_boxed(work: Box<dyn FnOnce() -> AnyResult + Send>) -> JoinHandle<AnyRes
 
 async fn result_of<T: 'static>(task: JoinHandle<AnyResult>) -> Result<T, JoinError> {
     let result = task.await?;
-    Ok(*result.downcast().expect("the task returns the result of its work"))
+    Ok(*result
+        .downcast()
+        .expect("the task returns the result of its work"))
 }
 
 #[cfg(test)]

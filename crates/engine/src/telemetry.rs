@@ -107,8 +107,8 @@ static CURRENT_LOG_LEVELS: Mutex<Option<LogLevels>> = Mutex::new(None);
 
 /// Maps prefixes of Nacos logger names to the corresponding modules.
 const NACOS_LOGGER_MODULES: &[(&str, &[&str])] = &[
-    ("naming", &["engine::discovery", "rnacos_service"]),
-    ("config", &["rnacos_service"]),
+    ("naming", &["engine::discovery", "rnacos_service", "rnacos_sync"]),
+    ("config", &["rnacos_service", "rnacos_sync"]),
     ("core", &["rnacos", "engine", "raft", "storage"]),
     ("remote", &["engine::listener", "rnacos_grpc", "rnacos_http"]),
     ("protocol-raft", &["raft", "engine::consensus"]),

@@ -7,8 +7,8 @@ use super::request::Request;
 use super::routes::{Call, Policy, RequiredData, Route, RouteAccess, Verb};
 use super::{guard, request_names};
 use engine::error::Result;
-use settings::Consistency;
 use rnacos_service::Services;
+use settings::Consistency;
 
 /// Parameters that turn a `/v1/cs/configs` request into a bulk operation, which depends on this node's local
 /// state.

@@ -59,12 +59,12 @@ use domain::access::{
 use domain::state::Reader;
 use engine::clock;
 use engine::secret_keys::KeyRing;
-use settings::{AuthMode, Exposure};
 use engine::tls::Reloadable;
 use login_history::LoginHistory;
 use login_limiter::LoginFailureLimiter;
 use password_verification::PasswordVerifier;
 pub use permissions::CallerPermissions;
+use settings::{AuthMode, Exposure};
 pub use sso::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use tokens::TokenCache;
 use unapproved_writes::UnapprovedWrites;
@@ -80,7 +80,8 @@ pub struct Access {
     /// Manages users, roles, permissions and API tokens.
     pub accounts: Accounts,
     log: ReplicatedLog,
-    pub(crate) state: Arc<Reader>,
+    /// The replicated state.
+    pub state: Arc<Reader>,
     readiness: Arc<Readiness>,
     /// Batches the ReadIndex requests with which this node catches up before it denies a request.
     read_index: ReadIndexBatcher,

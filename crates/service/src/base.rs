@@ -1,10 +1,10 @@
 //! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
 
-pub(crate) mod blocking;
+pub mod blocking;
 pub mod caller;
 pub(super) mod dependencies;
 pub(super) mod documents;
-pub(super) mod error_mapping;
+pub mod error_mapping;
 pub mod failure_log;
 pub(super) mod injected_bugs;
 pub mod node;
@@ -13,5 +13,5 @@ pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;
 pub mod replicated_log;
-pub(crate) mod retry;
+pub mod retry;
 pub mod wall_clock;

@@ -1,6 +1,6 @@
 //! Publishes, reads and removes configs.
 
-pub(crate) mod ai_copies;
+pub mod ai_copies;
 pub mod delivery_status;
 pub mod environments;
 pub mod find;
@@ -82,8 +82,10 @@ pub struct Configs {
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
     pub quotas: Quotas,
-    pub(super) log: ReplicatedLog,
-    pub(super) state: Arc<Reader>,
+    /// The Raft log, to which writes are proposed.
+    pub log: ReplicatedLog,
+    /// The replicated state.
+    pub state: Arc<Reader>,
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,

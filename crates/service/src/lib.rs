@@ -1,4 +1,4 @@
-//! Use cases of the server, independent of protocols.
+//! The use cases that clients and operators request from a server, independent of protocols.
 //!
 //! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, with one
 //! module per feature. Each feature is a component of [`Services`] with its own fields. Requests and
@@ -18,9 +18,7 @@ pub mod clients;
 pub mod cluster;
 pub mod config;
 pub mod dns;
-pub mod follow;
 pub mod fuzzy;
-pub mod imports;
 pub mod locks;
 pub mod metrics;
 mod metrics_page;
@@ -42,7 +40,7 @@ pub mod webhooks;
 
 pub use self::base::caller::Caller;
 pub use self::base::dependencies::SharedDependencies;
-pub use self::service_layer::{MigrationServices, NamingServices, OperationalServices, Services};
+pub use self::service_layer::{MigrationHooks, NamingServices, OperationalServices, Services};
 
 #[cfg(test)]
 use watchdog as _;

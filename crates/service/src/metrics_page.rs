@@ -45,7 +45,7 @@ impl Services {
         page.add_integer(&names::PENDING_BYTES, &[], bytes as u64);
         self.render_log_metrics(&mut page);
         self.operation.backups.render_metrics(&mut page);
-        self.migration.follow.render_metrics(&mut page);
+        self.migration_hooks.render_metrics(&mut page);
         self.operation.webhooks.render_metrics(&mut page);
         self.render_config_metrics(&mut page);
         self.naming.subscribers.render_naming_metrics(&mut page);

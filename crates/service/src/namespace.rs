@@ -156,7 +156,7 @@ impl Namespaces {
     }
 
     /// Checks that a namespace may get a parent. The other registry of a sync would not have the link.
-    pub(crate) fn check_not_synced(&self, id: &NamespaceId) -> Result<()> {
+    pub fn check_not_synced(&self, id: &NamespaceId) -> Result<()> {
         if self
             .state
             .sync_task()

@@ -3,6 +3,7 @@
 pub mod admin;
 pub mod client;
 pub mod clients;
+pub mod copy_target;
 pub mod early_closes;
 pub mod find;
 pub mod health;
@@ -244,7 +245,7 @@ pub struct ServiceRegistry {
     log: ReplicatedLog,
     state: Arc<Reader>,
     /// The in-memory service registry of this node.
-    pub(super) discovery: Arc<Discovery>,
+    pub discovery: Arc<Discovery>,
     /// Runtime naming switches (Nacos `SwitchDomain`).
     switch_store: Arc<SwitchStore>,
     /// Reports whether this node has caught up enough to serve replicated data.
@@ -284,12 +285,6 @@ impl ServiceRegistry {
     pub fn health_checks(&self) -> HealthChecks {
         let is_on_by_default = self.state.documents().has_health_checks_by_default();
         HealthChecks::effective(self.settings.health_checks, is_on_by_default)
-    }
-
-    /// Whether synced persistent instances take their health from the remote registry. Only an explicit setting makes
-    /// this node check them.
-    pub(crate) fn copies_remote_health(&self) -> bool {
-        matches!(self.settings.health_checks, None | Some(HealthChecks::Off))
     }
 
     /// Registers or updates an instance that is kept alive by heartbeats.

@@ -135,8 +135,8 @@ impl Services {
                 PeerQuery::KeepClients { keep, to } => {
                     encode_json(&self.clients.redirect_excess_clients(keep, to.as_deref()).ok()?)
                 }
-                PeerQuery::ImportJob {} => encode_json(&self.migration.imports.local_status()),
-                PeerQuery::CancelImport {} => encode_json(&self.migration.imports.cancel_local()),
+                PeerQuery::ImportJob {} => self.migration_hooks.local_import_status(),
+                PeerQuery::CancelImport {} => self.migration_hooks.cancel_local_import(),
                 PeerQuery::SecretKeys {} => encode_json(&self.configs.releases.resolver.fingerprints()),
                 PeerQuery::SecretListeners(check) => {
                     encode_json(&self.configs.releases.resolver.denied_listeners(&check).await)

@@ -248,7 +248,7 @@ pub(super) enum PeerQuery {
     /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
     #[serde(rename = "troubles")]
     Alerts {},
-    /// The running or latest import job of the node. Returns a [`JobStatus`](super::imports::JobStatus), or null.
+    /// The running or latest import job of the node. Returns a `JobStatus`, or null.
     ImportJob {},
     /// Cancels the running import of the node. Returns whether there was one.
     CancelImport {},
@@ -501,6 +501,19 @@ impl PeerQuerier {
             .collect()
     }
 
+    /// The running or latest import job of each connected member.
+    pub async fn query_import_jobs<Status>(&self) -> Vec<Option<Status>>
+    where
+        Status: DeserializeOwned + Send + 'static,
+    {
+        self.query_connected(&PeerQuery::ImportJob {}).await
+    }
+
+    /// Cancels the import jobs of the connected members.
+    pub async fn cancel_import_jobs(&self) {
+        let _were_running: Vec<bool> = self.query_connected(&PeerQuery::CancelImport {}).await;
+    }
+
     /// Sends a query to every other member and ignores the responses. Members that are not connected are included,
     /// because a node serves clients before its links are up.
     pub(super) async fn broadcast(&self, question: &PeerQuery) {
@@ -521,7 +534,7 @@ fn log_missing_response(member: &Member) {
 }
 
 /// Encodes a query or response as JSON. Never `None` in practice, since all these types can be serialized.
-pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
+pub fn encode_json(value: &impl Serialize) -> Option<Bytes> {
     serde_json::to_vec(value).ok().map(Bytes::from)
 }
 

@@ -26,8 +26,8 @@ use domain::state::Reader;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
 use engine::secret_keys::KeyRing;
-use settings::CONTENT_BYTES_MAX;
 use engine::tls::Reloadable;
+use settings::CONTENT_BYTES_MAX;
 
 /// Maximum number of cached MD5s. A full cache is cleared.
 const CACHED_MD5S_MAX: usize = 100_000;

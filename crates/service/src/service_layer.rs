@@ -1,14 +1,17 @@
 //! The complete service layer, as passed to the HTTP and gRPC adapters.
 
+use std::any::Any;
+use std::fmt::Debug;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use domain::model::NamespaceId;
+use engine::metrics::MetricsWriter;
 
 use super::base::node::ThisNode;
 use super::metrics::Metrics;
 use super::{
-    access, ai, backup, clients, cluster, config, dns, follow, imports, locks, namespace, naming, proposals,
-    webhooks,
+    access, ai, backup, clients, cluster, config, dns, locks, namespace, naming, proposals, webhooks,
 };
 
 /// The service layer that the HTTP and gRPC adapters call. There is one per server, shared by all
@@ -28,7 +31,7 @@ pub struct Services {
     /// Distributed locks.
     pub locks: locks::Locks,
     /// Imports, and sync with a remote registry.
-    pub migration: MigrationServices,
+    pub migration_hooks: Box<dyn MigrationHooks>,
     /// Namespace management.
     pub namespaces: namespace::Namespaces,
     /// Services, their instances and their subscribers.
@@ -41,17 +44,17 @@ pub struct Services {
     pub proposals: Arc<proposals::Proposals>,
 }
 
-/// Services for migrating from another registry.
-#[derive(Debug)]
-pub struct MigrationServices {
-    /// Sync with a remote registry.
-    pub follow: Arc<follow::RegistrySync>,
-    /// The service-layer components through which the registry sync reads and writes local data.
-    pub sync_dependencies: Arc<follow::SyncDependencies>,
-    /// Server-side import jobs.
-    pub imports: imports::ImportJobs,
-    /// Writes imported items.
-    pub importer: Arc<imports::Importer>,
+/// What the metrics page and the peer queries need from imports and the registry sync. These are in the crate
+/// `rnacos_sync`, which depends on this one, so [`Services`] cannot name their types.
+pub trait MigrationHooks: Any + Debug + Send + Sync {
+    /// Adds the metrics of the registry sync.
+    fn render_metrics(&self, page: &mut MetricsWriter);
+
+    /// The response to the peer query for this node's import job.
+    fn local_import_status(&self) -> Option<Bytes>;
+
+    /// Cancels this node's import job, and returns the response to that peer query.
+    fn cancel_local_import(&self) -> Option<Bytes>;
 }
 
 /// The components that implement service discovery.

@@ -17,8 +17,8 @@ use domain::model::{Attributes, NamespaceId, validate};
 use domain::secret::reference;
 use domain::state::Reader;
 use domain::syntax::{Mode, PATTERNS_MAX, Rule, Rules};
-use syntax::Format;
 use engine::error::{Error, Result};
+use syntax::Format;
 
 /// Content up to this size is checked on the request's thread, because the handover to another thread would cost more.
 const INLINE_CHECK_BYTES_MAX: usize = 2 << 10;

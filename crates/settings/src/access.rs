@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::definitions::*;
 use super::external_auth::{self, ExternalAuth};
 use super::value_parsers::{self, ParseResult};
 use super::{Exposure, Secret, Sources};
+use crate::definitions::*;
 use domain::access::{PasswordHash, TokenKeys};
 
 /// The shortest and longest lifetime of a login token, in seconds.
@@ -138,14 +138,14 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let token_ttl = sources.read(&RNACOS_API_LOGIN_TIMEOUT);
     let console_ttl = sources.read_or_else(&RNACOS_CONSOLE_LOGIN_TIMEOUT, || token_ttl);
     let failures = sources.read(&RNACOS_LOGIN_FAILURES_PER_MINUTE);
-    let audit_days =
-        sources.read(&RNACOS_AUDIT_DAYS);
+    let audit_days = sources.read(&RNACOS_AUDIT_DAYS);
     Access {
         applications: sources.read_optional(&RNACOS_ENABLE_OPEN_API_AUTH),
         // Until the server has decided, assume the case that never opens anything.
         exposure: Exposure::BySwitch,
         administration: sources.read(&RNACOS_ENABLE_ADMIN_AUTH),
-        scripts_are_applications: sources.is_nacos_mode() && !sources.is_explicit(RNACOS_ENABLE_ADMIN_AUTH.name),
+        scripts_are_applications: sources.is_nacos_mode()
+            && !sources.is_explicit(RNACOS_ENABLE_ADMIN_AUTH.name),
         access: access || !is_local,
         open_access_refused: !access && !is_local,
         first_administrator: read_first_administrator(sources),
@@ -190,7 +190,9 @@ pub(super) fn parse_password_policy(text: &str) -> ParseResult<bool> {
 }
 
 pub(super) fn parse_token_keys(text: &str) -> ParseResult<Arc<TokenKeys>> {
-    TokenKeys::parse(text).map(Arc::new).map_err(|error| error.to_string())
+    TokenKeys::parse(text)
+        .map(Arc::new)
+        .map_err(|error| error.to_string())
 }
 
 pub(super) fn parse_token_lifetime(text: &str) -> ParseResult<u64> {

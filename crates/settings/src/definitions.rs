@@ -13,7 +13,9 @@ use std::time::Duration;
 use crate::declaration::{Declaration, Optional, Setting, WithDefault, declare_settings};
 use crate::external_auth::{ldap, oidc, parse_group_roles, parse_r_nacos_role};
 use crate::value_parsers::*;
-use crate::{AuthMode, Consistency, GroupRoles, HealthChecks, InitialData, LdapUrl, NoProxyHosts, access, dns, proxy};
+use crate::{
+    AuthMode, Consistency, GroupRoles, HealthChecks, InitialData, LdapUrl, NoProxyHosts, access, dns, proxy,
+};
 use domain::access::TokenKeys;
 use domain::model::Subnet;
 use domain::model::dns::Namespaces;

@@ -2,8 +2,10 @@
 
 use std::net::SocketAddr;
 
-use crate::definitions::{RNACOS_DNS_HOST, RNACOS_DNS_NAMESPACES, RNACOS_DNS_PORT, RNACOS_DNS_SUFFIX, RNACOS_DNS_TTL};
 use super::{Network, Sources, value_parsers};
+use crate::definitions::{
+    RNACOS_DNS_HOST, RNACOS_DNS_NAMESPACES, RNACOS_DNS_PORT, RNACOS_DNS_SUFFIX, RNACOS_DNS_TTL,
+};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use domain::model::text::shell_word;
 
-use crate::definitions::{RNACOS_CONFIG_DB_DIR, RNACOS_DATA_DIR};
 use super::sources::Sources;
+use crate::definitions::{RNACOS_CONFIG_DB_DIR, RNACOS_DATA_DIR};
 
 /// What the configured data directory contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 
 pub use self::ldap::{Ldap, LdapLogin, LdapUrl};
 pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
-use crate::definitions::{RNACOS_OAUTH2_ENABLE, RNACOS_PASSWORD_LOGIN};
-use crate::declaration::Optional;
 use super::{Secret, Sources, read_file, value_parsers};
+use crate::declaration::Optional;
+use crate::definitions::{RNACOS_OAUTH2_ENABLE, RNACOS_PASSWORD_LOGIN};
 use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 use domain::model::text::decode_text;
 
@@ -77,8 +77,7 @@ pub(super) fn read(sources: &mut Sources) -> ExternalAuth {
     let external_auth = ExternalAuth {
         ldap,
         oidc: oidc.or(plain),
-        with_passwords: sources
-            .read(&RNACOS_PASSWORD_LOGIN),
+        with_passwords: sources.read(&RNACOS_PASSWORD_LOGIN),
     };
     if !external_auth.with_passwords && !external_auth.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
@@ -189,7 +188,11 @@ impl StoredSecret {
 }
 
 /// Reads a secret that is either in the setting `secret` or in the file that the setting `file` names.
-fn read_stored_secret(sources: &mut Sources, secret: &Optional<Secret>, file: &Optional<String>) -> Option<StoredSecret> {
+fn read_stored_secret(
+    sources: &mut Sources,
+    secret: &Optional<Secret>,
+    file: &Optional<String>,
+) -> Option<StoredSecret> {
     let text = sources.read_optional(secret);
     let path = sources.read_optional(file);
     match (text, path) {

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::definitions::{RNACOS_INIT_DATA, RNACOS_INIT_DATA_TIMEZONE};
 use super::{Secret, Sources};
+use crate::definitions::{RNACOS_INIT_DATA, RNACOS_INIT_DATA_TIMEZONE};
 use domain::model::validate;
 
 /// The data that a new cluster imports.

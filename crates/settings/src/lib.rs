@@ -32,8 +32,8 @@ use std::time::Duration;
 
 pub use self::access::{Access, AuthMode, ClientAuthentication};
 pub use self::declaration::Setting;
-pub use self::definitions::{SETTINGS, find, settings_markdown};
 use self::definitions::{RNACOS_AUDIT_DAYS, RNACOS_CONSOLE_HOST, RNACOS_SDK_HOST};
+pub use self::definitions::{SETTINGS, find, settings_markdown};
 pub use self::dns::Dns;
 pub use self::env_file::{
     EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,
@@ -49,10 +49,10 @@ pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, SettingError, SettingErrors, Sources, ValueSource};
 pub use self::unsupported::{UNSUPPORTED_VARIABLES, UnsupportedVariable, unsupported_variables_markdown};
 pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
+use domain::model::Subnet;
 use engine::cluster::ClusterToken;
 use engine::telemetry::LogFormat;
 use engine::tls::peer::PeerTls;
-use domain::model::Subnet;
 use storage::Marker;
 
 /// Minimum length of a backup token. Shorter ones are never accepted, as in r-nacos.

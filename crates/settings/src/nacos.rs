@@ -10,9 +10,9 @@
 pub(super) mod compat;
 mod properties;
 
-use crate::definitions::RNACOS_NACOS_COMPAT;
 use super::Sources;
 use super::value_parsers::{self, is_false, is_true};
+use crate::definitions::RNACOS_NACOS_COMPAT;
 
 /// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

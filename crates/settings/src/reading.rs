@@ -4,9 +4,12 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::definitions::*;
 use super::declaration::Optional;
-use super::{Backups, Cluster, Config, GRPC_PORT_OFFSET, Naming, Network, Operation, Settings, Sources, Storage, BACKUP_TOKEN_BYTES_MIN, access, dns, exposure, nacos};
+use super::{
+    BACKUP_TOKEN_BYTES_MIN, Backups, Cluster, Config, GRPC_PORT_OFFSET, Naming, Network, Operation, Settings,
+    Sources, Storage, access, dns, exposure, nacos,
+};
+use crate::definitions::*;
 use domain::model::address;
 use engine::capacity;
 
@@ -18,8 +21,7 @@ const CONSOLE_PORT_OFFSET: u16 = 2_000;
 impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
-        let memory_bytes =
-            sources.read_or_else(&RNACOS_MEMORY, capacity::memory_bytes);
+        let memory_bytes = sources.read_or_else(&RNACOS_MEMORY, capacity::memory_bytes);
         let mut network = read_network_settings(sources, memory_bytes);
         let storage = read_storage_settings(sources);
         let cluster = read_cluster_settings(sources, &network);
@@ -65,9 +67,7 @@ fn read_ports(sources: &mut Sources) -> (u16, u16) {
     } else {
         http_port.checked_add(GRPC_PORT_OFFSET)
     };
-    let grpc_port = sources.read_or_else(&RNACOS_GRPC_PORT, || {
-        derived.unwrap_or(0)
-    });
+    let grpc_port = sources.read_or_else(&RNACOS_GRPC_PORT, || derived.unwrap_or(0));
     if derived.is_none() && !sources.is_set(RNACOS_GRPC_PORT.name) {
         sources.report_error(
             RNACOS_HTTP_PORT.name,
@@ -75,7 +75,10 @@ fn read_ports(sources: &mut Sources) -> (u16, u16) {
         );
     }
     if http_port == grpc_port && http_port != 0 {
-        sources.report_error(RNACOS_GRPC_PORT.name, "the gRPC port must differ from the HTTP port");
+        sources.report_error(
+            RNACOS_GRPC_PORT.name,
+            "the gRPC port must differ from the HTTP port",
+        );
     }
     (http_port, grpc_port)
 }
@@ -84,16 +87,14 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     let (http_port, grpc_port) = read_ports(sources);
     let grpc_tls = read_certificate_paths(sources, [&RNACOS_GRPC_TLS_CERT_FILE, &RNACOS_GRPC_TLS_KEY_FILE]);
     let http_tls = read_certificate_paths(sources, [&RNACOS_HTTP_TLS_CERT_FILE, &RNACOS_HTTP_TLS_KEY_FILE]);
-    let grpc_tls_required =
-        sources.read(&RNACOS_GRPC_TLS_REQUIRED);
+    let grpc_tls_required = sources.read(&RNACOS_GRPC_TLS_REQUIRED);
     if grpc_tls_required && grpc_tls.is_none() {
         sources.report_error(
             RNACOS_GRPC_TLS_REQUIRED.name,
             "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
-    let http_tls_required =
-        sources.read(&RNACOS_HTTP_TLS_REQUIRED);
+    let http_tls_required = sources.read(&RNACOS_HTTP_TLS_REQUIRED);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.report_error(
             RNACOS_HTTP_TLS_REQUIRED.name,
@@ -130,11 +131,11 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         grpc_port,
         workers: sources.read_or_else(&RNACOS_HTTP_WORKERS, cores),
         connections_max: sources.read_or_else(&RNACOS_HTTP_CONNECTIONS_MAX, default_connection_limit),
-        grpc_connections_max: sources.read_or_else(&RNACOS_GRPC_CONNECTIONS_MAX, || capacity::connections_max_for_memory(memory_bytes)),
+        grpc_connections_max: sources.read_or_else(&RNACOS_GRPC_CONNECTIONS_MAX, || {
+            capacity::connections_max_for_memory(memory_bytes)
+        }),
         compress: sources.read(&RNACOS_COMPRESS),
-        trusted_proxies: sources
-            .read_optional(&RNACOS_TRUSTED_PROXIES)
-            .unwrap_or_default(),
+        trusted_proxies: sources.read_optional(&RNACOS_TRUSTED_PROXIES).unwrap_or_default(),
         allowed_origins: sources
             .read_optional(&RNACOS_HTTP_ALLOWED_ORIGINS)
             .unwrap_or_default(),
@@ -157,11 +158,8 @@ fn read_console_address(sources: &mut Sources, host: IpAddr, http_port: u16) -> 
     } else {
         http_port.checked_add(CONSOLE_PORT_OFFSET)
     };
-    let console_port = sources.read_or_else(&RNACOS_HTTP_CONSOLE_PORT, || {
-        default.unwrap_or(0)
-    });
-    let console_host =
-        sources.read_or_else(&RNACOS_CONSOLE_HOST, || host);
+    let console_port = sources.read_or_else(&RNACOS_HTTP_CONSOLE_PORT, || default.unwrap_or(0));
+    let console_host = sources.read_or_else(&RNACOS_CONSOLE_HOST, || host);
     (console_port != 0).then(|| SocketAddr::new(console_host, console_port))
 }
 
@@ -178,7 +176,10 @@ fn read_listen_host(sources: &mut Sources) -> IpAddr {
 }
 
 /// Reads the paths of a certificate chain and its key, which must be set together.
-fn read_certificate_paths(sources: &mut Sources, settings: [&Optional<String>; 2]) -> Option<(PathBuf, PathBuf)> {
+fn read_certificate_paths(
+    sources: &mut Sources,
+    settings: [&Optional<String>; 2],
+) -> Option<(PathBuf, PathBuf)> {
     let files = settings.map(|setting| sources.read_optional(setting));
     match files {
         [Some(certificate), Some(key)] => Some((certificate.into(), key.into())),
@@ -239,16 +240,15 @@ fn read_backup_settings(sources: &mut Sources) -> Option<Backups> {
 fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     let grpc = network.grpc_address();
     let node_id = sources.read(&RNACOS_RAFT_NODE_ID);
-    let node_address =
-        sources.read_or_else(&RNACOS_RAFT_NODE_ADDR, || {
-            // An unspecified address can be used for listening but not for connecting.
-            let host = if grpc.ip().is_unspecified() {
-                IpAddr::from([127, 0, 0, 1])
-            } else {
-                grpc.ip()
-            };
-            SocketAddr::new(host, grpc.port()).to_string()
-        });
+    let node_address = sources.read_or_else(&RNACOS_RAFT_NODE_ADDR, || {
+        // An unspecified address can be used for listening but not for connecting.
+        let host = if grpc.ip().is_unspecified() {
+            IpAddr::from([127, 0, 0, 1])
+        } else {
+            grpc.ip()
+        };
+        SocketAddr::new(host, grpc.port()).to_string()
+    });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
     let join_address = sources.read_optional(&RNACOS_RAFT_JOIN_ADDR);
     // The r-nacos Helm chart sets the join address of every pod to the first pod, so node 1 must bootstrap the cluster
@@ -259,9 +259,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     let members: Vec<_> = members
         .map(|one| if is_own(&one) { node_address.clone() } else { one })
         .collect();
-    let auto_init = sources.read_or_else(&RNACOS_RAFT_AUTO_INIT, || {
-        is_founder && members.is_empty()
-    });
+    let auto_init = sources.read_or_else(&RNACOS_RAFT_AUTO_INIT, || is_founder && members.is_empty());
     let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
     if !members.is_empty() && (auto_init || join_address.is_some()) {
         sources.report_error(
@@ -292,15 +290,16 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         peer_tls,
         token,
         feature_level_max: level_max.and_then(|level| u32::try_from(level).ok()),
-        is_in_maintenance: sources.read_optional(&RNACOS_MAINTENANCE_NODES).is_some_and(|nodes| nodes.includes(node_id)),
+        is_in_maintenance: sources
+            .read_optional(&RNACOS_MAINTENANCE_NODES)
+            .is_some_and(|nodes| nodes.includes(node_id)),
         bootstrap_refusal: None,
         start_refusal: None,
     }
 }
 
 fn read_config_settings(sources: &mut Sources) -> Config {
-    let content_bytes_max =
-        sources.read(&RNACOS_CONFIG_MAX_CONTENT);
+    let content_bytes_max = sources.read(&RNACOS_CONFIG_MAX_CONTENT);
     let history_max = sources.read(&RNACOS_CONFIG_HISTORY_MAX);
     Config {
         content_bytes_max: usize::try_from(content_bytes_max).unwrap_or(usize::MAX),

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::declaration::{Declaration, Optional, WithDefault};
 use super::definitions::{RNACOS_NACOS_COMPAT, SETTINGS, find};
-use super::unsupported::UNSUPPORTED_VARIABLES;
 use super::existing_data::ExistingData;
+use super::unsupported::UNSUPPORTED_VARIABLES;
 use super::{env_file, service_links, value_parsers};
 
 /// Variables of the commands in the crate `cli`. The server does not use them.
@@ -215,11 +215,16 @@ impl Sources {
 
     /// The value of a setting, or its default.
     pub(super) fn read<T>(&mut self, setting: &WithDefault<T>) -> T {
-        self.read_optional(setting).unwrap_or_else(|| setting.default_value())
+        self.read_optional(setting)
+            .unwrap_or_else(|| setting.default_value())
     }
 
     /// The value of a setting, or a computed default.
-    pub(super) fn read_or_else<T: fmt::Display>(&mut self, setting: &Optional<T>, default: impl FnOnce() -> T) -> T {
+    pub(super) fn read_or_else<T: fmt::Display>(
+        &mut self,
+        setting: &Optional<T>,
+        default: impl FnOnce() -> T,
+    ) -> T {
         self.read_optional(setting).unwrap_or_else(|| {
             let default = default();
             // The declaration only describes how the default is computed; show the computed value instead.
@@ -229,7 +234,10 @@ impl Sources {
     }
 
     /// The value of a setting, if it is set. An invalid value is recorded as an error and treated as unset.
-    pub(super) fn read_optional<T, const HAS_DEFAULT: bool>(&mut self, setting: &Declaration<T, HAS_DEFAULT>) -> Option<T> {
+    pub(super) fn read_optional<T, const HAS_DEFAULT: bool>(
+        &mut self,
+        setting: &Declaration<T, HAS_DEFAULT>,
+    ) -> Option<T> {
         let text = self.read_text(setting.name)?;
         self.parse(setting, &text)
     }
@@ -252,9 +260,15 @@ impl Sources {
     }
 
     /// Parses the value of a setting, and records an error if it is invalid.
-    pub(super) fn parse<T, const HAS_DEFAULT: bool>(&mut self, setting: &Declaration<T, HAS_DEFAULT>, text: &str) -> Option<T> {
+    pub(super) fn parse<T, const HAS_DEFAULT: bool>(
+        &mut self,
+        setting: &Declaration<T, HAS_DEFAULT>,
+        text: &str,
+    ) -> Option<T> {
         let parsed = (setting.parse)(text);
-        parsed.map_err(|expected| self.report_error(setting.name, &expected)).ok()
+        parsed
+            .map_err(|expected| self.report_error(setting.name, &expected))
+            .ok()
     }
 
     /// Returns the effective value of a variable, if it was set. The variable need not be a known setting.

@@ -284,7 +284,10 @@ pub(super) fn parse_content_size(value: &str) -> ParseResult<u64> {
 /// Parses a path prefix; `None` for those that are always served.
 pub(super) fn parse_context_path(value: &str) -> ParseResult<Option<String>> {
     let is_segment = |it: &str| {
-        !it.trim_matches('.').is_empty() && it.chars().all(|c| c.is_ascii_alphanumeric() || "-_.~".contains(c))
+        !it.trim_matches('.').is_empty()
+            && it
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_.~".contains(c))
     };
     match value.trim().trim_matches('/') {
         "" | "nacos" => Ok(None),

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use domain::secret::{Escape, reference};
 use crate::Format;
+use domain::secret::{Escape, reference};
 
 /// The kind of place in which a reference stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,8 +8,8 @@
 
 use std::collections::HashSet;
 
-use syntax::environment_keys::{Content, Marks, merge};
 use syntax::Format;
+use syntax::environment_keys::{Content, Marks, merge};
 use syntax::outline::Outline;
 
 /// Checks the result of merging two contents.

@@ -12,8 +12,8 @@ use domain::model::{NamespaceId, SecretPins};
 use domain::secret::reference::{self, PREFIX};
 use domain::secret::{Escape, SecretId, is_valid_name};
 use domain::state::{decode_secret, encode_secret};
-use syntax::{Format, reference_position};
 use engine::secret_keys::KeyRing;
+use syntax::{Format, reference_position};
 
 /// Runs each parser on the input.
 pub fn check(data: &[u8]) {

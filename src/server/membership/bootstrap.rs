@@ -25,8 +25,8 @@ use engine::cluster::{
 };
 use engine::error::with_causes;
 use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use settings::Settings;
 
 /// Timeout for the connection and handshake with one node.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);

@@ -26,11 +26,11 @@ use engine::clock;
 use engine::cluster::{Call, CallReply, DialError, HandshakeError, HandshakeRejection, NodeDescription};
 use engine::cluster::{CallerKind, Credentials, ExpectedPeer, Identity, PeerClient};
 use engine::consensus::{Handle, NodeStatus};
-use settings::{Cluster, Settings};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use rnacos_service::base::failure_log::FailureLog;
 use rnacos_service::base::readiness::Readiness;
 use rnacos_service::base::readiness::split::Obstacle;
+use settings::{Cluster, Settings};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

@@ -28,8 +28,8 @@ use crate::service::base::readiness::Readiness;
 use domain::state::{Command, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
-use settings::Cluster;
 use engine::shutdown::Shutdown;
+use settings::Cluster;
 
 /// Interval between checks whether the feature level can be raised. It only affects how soon new features
 /// become available.

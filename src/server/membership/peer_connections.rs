@@ -14,8 +14,8 @@ use engine::cluster::{
 };
 use engine::consensus;
 use engine::discovery::{Discovery, DiscoveryLinkService};
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use settings::Settings;
 
 /// Connections with the other nodes.
 #[derive(Clone, Debug)]

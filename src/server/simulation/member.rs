@@ -21,8 +21,8 @@ use crate::service::base::readiness::OwnState;
 use domain::state::{Reader, State};
 use engine::consensus::simulation::{LogRequests, SimulatedLog, SimulatedLogParams};
 use engine::listener::{ConnectionStreamKind, Limits, ListenerState};
-use settings::{Exposure, Settings};
 use engine::shutdown::Shutdown;
+use settings::{Exposure, Settings};
 
 /// What a member keeps while it is stopped. The database stays open, because the simulated log is not stored in it.
 pub struct MemberStorage {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use anyhow::Context as _;
 
 use crate::server::run_blocking;
-use settings::Settings;
 use engine::shutdown::Shutdown;
 use engine::tls::{Files, Protocol, Tls};
+use settings::Settings;
 
 /// The TLS configurations of the gRPC and HTTP ports. A port without a certificate has no TLS.
 #[derive(Clone, Debug)]

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use raft::{Configuration, NodeId};
 
 use crate::server::run_blocking;
-use crate::service::follow::loops::pending_changes::LocalChanges;
 use crate::service::naming::lost_services::UnavailableServices;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
@@ -15,6 +14,7 @@ use engine::consensus::Handle;
 use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
+use rnacos_sync::follow::loops::pending_changes::LocalChanges;
 
 /// Opens the service registry of this node.
 pub(crate) async fn open_registry(

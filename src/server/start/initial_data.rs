@@ -15,6 +15,7 @@ use super::newer_database;
 use super::wiring::ServiceBuildContext;
 use crate::server::run_blocking;
 use crate::service::Services;
+use rnacos_sync::WithMigration as _;
 use settings::{DataLocation, Storage};
 
 const MARKER_FILE: &str = "importing";
@@ -77,7 +78,7 @@ pub(super) async fn import_if_pending(
     }
     services.cluster.readiness.begin_initial_import();
     let imported = services
-        .migration
+        .migration()
         .imports
         .import_initial_data(data, settings.access.first_administrator.as_ref());
     Box::pin(imported).await.map_err(|error| incomplete(&error))?;

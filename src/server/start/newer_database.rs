@@ -10,9 +10,10 @@ use tokio::time::{sleep, timeout};
 use super::wiring::ServiceBuildContext;
 use crate::service::Services;
 use crate::service::cluster::notices::Notice;
-use crate::service::imports::UnimportedChanges;
 use domain::state::FEATURE_LEVEL_FLOOR;
 use engine::clock;
+use rnacos_sync::WithMigration as _;
+use rnacos_sync::imports::UnimportedChanges;
 use settings::{DataLocation, InitialData};
 
 /// How long a starting node waits for its own election. Without one, as on a full disk, it starts without the comparison.
@@ -47,7 +48,7 @@ pub(super) async fn check_before_serving(
 
     match timeout(
         COMPARISON_TIMEOUT,
-        services.migration.imports.find_unimported_changes(data),
+        services.migration().imports.find_unimported_changes(data),
     )
     .await
     {
@@ -68,7 +69,7 @@ pub(super) async fn check_before_serving(
 pub(super) async fn watch(services: Arc<Services>, data: InitialData) {
     services.cluster.wait_until_caught_up().await;
     loop {
-        match services.migration.imports.find_unimported_changes(&data).await {
+        match services.migration().imports.find_unimported_changes(&data).await {
             Ok(Some(changes)) => services
                 .cluster
                 .notices

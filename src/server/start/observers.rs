@@ -15,7 +15,6 @@ use crate::server::tasks::{lock_expiry, naming_cleanup};
 use crate::service::ai::VersionCatalogs;
 use crate::service::ai::index::McpIndex;
 use crate::service::ai::prompts_and_skills::AiResourceIndex;
-use crate::service::follow::loops::pending_changes::LocalChanges;
 use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost_services::UnavailableServices;
 use crate::service::naming::switches::SwitchStore;
@@ -26,8 +25,9 @@ use engine::capacity::Capacity;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::push::{ConfigPush, NamingPush, UdpPush};
-use settings::{Naming, Settings};
 use engine::shutdown::Shutdown;
+use rnacos_sync::follow::loops::pending_changes::LocalChanges;
+use settings::{Naming, Settings};
 
 /// The components that observe the replicated state or the registry.
 #[derive(Clone, Debug)]

@@ -15,10 +15,10 @@ use engine::capacity::Capacity;
 use engine::listener::{BindError, Limits, Listener, maximize_backlog};
 use engine::open_files::FileDescriptorBudget;
 use engine::secret_keys::{self, KeyRing};
-use settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 use engine::tls::Reloadable;
 use rnacos_dns::DnsServer;
+use settings::{Network, Settings};
 
 /// The HTTP and DNS ports, and the state shared by all ports.
 #[derive(Debug)]

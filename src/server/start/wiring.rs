@@ -34,8 +34,6 @@ use crate::service::cluster::operation_notices::OperationNotices;
 use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
 use crate::service::dns::DnsResolver;
-use crate::service::follow::{self, RegistrySync, SyncDependencies};
-use crate::service::imports::{ImportJobs, Importer};
 use crate::service::locks::Locks;
 use crate::service::metrics::Metrics;
 use crate::service::namespace::Namespaces;
@@ -49,12 +47,15 @@ use crate::service::proposals::{self, Proposals};
 use crate::service::release::Releases;
 use crate::service::secret_resolver::SecretResolver;
 use crate::service::webhooks::{self, Webhooks};
-use crate::service::{MigrationServices, NamingServices, OperationalServices, Services, SharedDependencies};
+use crate::service::{NamingServices, OperationalServices, Services, SharedDependencies};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::probe::AddressGuard;
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use rnacos_sync::follow::{self, RegistrySync, SyncDependencies};
+use rnacos_sync::imports::{ImportJobs, Importer};
+use rnacos_sync::{MigrationServices, WithMigration as _};
+use settings::Settings;
 use storage::WriterMetrics;
 
 /// The dependencies from which the services are built.
@@ -107,7 +108,7 @@ pub(crate) fn build_services(
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
-        migration,
+        migration_hooks: Box::new(migration),
         namespaces: Namespaces::new(&shared),
         naming: NamingServices {
             dns: build_dns(from, &shared, &registry),
@@ -443,7 +444,7 @@ fn start_autonomous_tasks(services: &Services, from: &ServiceBuildContext<'_>, t
     tasks.spawn(account_lookups::run(Arc::clone(&services.access)));
     tasks.spawn(restore_enabled_accounts(Arc::clone(&services.access)));
     tasks.spawn(follow::loops::leader::run(Arc::clone(
-        &services.migration.sync_dependencies,
+        &services.migration().sync_dependencies,
     )));
     tasks.spawn(Arc::clone(&services.ai.mcp).reconcile_services());
     tasks.spawn(RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run());

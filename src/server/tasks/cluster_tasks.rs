@@ -11,8 +11,8 @@ use crate::server::membership::removal_detection::{self, Removal};
 use crate::server::membership::{address_change, feature_level};
 use domain::state::Reader;
 use engine::consensus::Handle;
-use settings::Settings;
 use engine::shutdown::Shutdown;
+use settings::Settings;
 
 /// Starts the cluster's background tasks, which stop on the shutdown signal `node`. Returns a receiver that
 /// reports if this node is removed from the cluster.

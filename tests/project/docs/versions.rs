@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use settings::SETTINGS;
 use serde_json::Value;
+use settings::SETTINGS;
 
 use super::pages::{headings, read, text_files};
 

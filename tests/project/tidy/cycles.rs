@@ -1,5 +1,5 @@
-//! Checks import cycles between the files of `crates/http/src` and of `crates/service/src`, and the layering of the `crates/service/src`
-//! submodules.
+//! Checks import cycles between the files of the crates `http`, `service` and `sync`, and the layering of the
+//! submodules of the last two.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use super::{allowed_dependencies, is_test_file, non_test_lines, rust_files};
 
 /// Maximum number of files in an import cycle in `crates/http/src`. Files in a cycle can only be understood together.
 const HTTP_IMPORT_CYCLE_FILES_MAX: usize = 4;
-/// Maximum number of files in an import cycle in `crates/service/src`, where a submodule and the files that implement its
-/// methods import each other.
+/// Maximum number of files in an import cycle in the crates `service` and `sync`, where a submodule and the files that
+/// implement its methods import each other.
 const SERVICE_IMPORT_CYCLE_FILES_MAX: usize = 10;
 
 /// The submodules of `crates/service/src` that all others may use, in addition to `base`.
@@ -27,6 +27,23 @@ fn http_has_no_large_import_cycle() {
 #[test]
 fn service_has_no_large_import_cycle() {
     check_cycles("crates/service/src", SERVICE_IMPORT_CYCLE_FILES_MAX);
+}
+
+#[test]
+fn sync_has_no_large_import_cycle() {
+    check_cycles("crates/sync/src", SERVICE_IMPORT_CYCLE_FILES_MAX);
+}
+
+#[test]
+fn registry_sync_does_not_depend_on_imports() {
+    for (module, imported) in build_import_graph("crates/sync/src") {
+        let uses_imports = imported.iter().any(|other| other.starts_with("crate::imports"));
+        let is_registry_sync = module.starts_with("crate::follow");
+        assert!(
+            !(is_registry_sync && uses_imports),
+            "`{module}` may not use `crate::imports`"
+        );
+    }
 }
 
 #[test]

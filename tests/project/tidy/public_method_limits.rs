@@ -1,4 +1,4 @@
-//! Limits the number of public methods of the types in `crates/service/src`.
+//! Limits the number of public methods of the types in `crates/service/src` and `crates/sync/src`.
 
 use std::collections::BTreeMap;
 
@@ -38,8 +38,9 @@ struct TypeBlock {
 /// Finds all `impl` blocks, except in tests. This relies on the formatting of rustfmt.
 fn find_impl_blocks() -> Vec<TypeBlock> {
     let mut found = Vec::new();
-    for file in rust_files("crates/service/src")
+    for file in ["crates/service/src", "crates/sync/src"]
         .into_iter()
+        .flat_map(rust_files)
         .filter(|file| !is_test_file(file))
     {
         let text = read(&file);

@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use domain::follow::SyncKeyRange;
 use domain::model::PageRequest;
-use settings::Settings;
 use http::Method;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rnacos::server::simulation::SimulatedNode;
+use rnacos_sync::WithMigration as _;
+use settings::Settings;
 use tokio::task::{AbortHandle, Id};
 use tokio::time::Instant;
 
@@ -644,7 +645,7 @@ impl World {
     }
 
     pub(super) fn read_reported_conflicts(&mut self) {
-        if let Some(status) = self.node.services.migration.follow.status().expect("a status") {
+        if let Some(status) = self.node.services.migration().follow.status().expect("a status") {
             let configs = status
                 .lost
                 .iter()

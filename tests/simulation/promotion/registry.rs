@@ -4,10 +4,10 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use domain::ai::promotion::SummaryVersions;
-use settings::Settings;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;
 use serde_json::{Value, json};
+use settings::Settings;
 use tempfile::TempDir;
 
 use crate::harness::{data_directory, exchange, settings, start_node, use_network};

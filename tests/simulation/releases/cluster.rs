@@ -9,10 +9,10 @@ use domain::access::{DirectoryEdit, PasswordHash};
 use domain::config::percent_rule::PercentRule;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Command, Outcome};
-use settings::Settings;
 use http::{Request, Response};
 use rnacos::server::simulation::SimulatedNode;
 use serde_json::{Value, json};
+use settings::Settings;
 use tempfile::TempDir;
 use tokio::task::{JoinHandle, spawn_local};
 

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::listener::{ConnectionStreamKind, Limits, ListenerState};
-use settings::Settings;
 use engine::shutdown::Shutdown;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;
+use rnacos_sync::WithMigration as _;
+use settings::Settings;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 use tokio::task::JoinSet;
@@ -135,8 +136,8 @@ impl Side {
             &stopping,
         );
         let mut tasks = JoinSet::new();
-        tasks.spawn(rnacos_service::follow::loops::leader::run(Arc::clone(
-            &node.services.migration.sync_dependencies,
+        tasks.spawn(rnacos_sync::follow::loops::leader::run(Arc::clone(
+            &node.services.migration().sync_dependencies,
         )));
         tasks.spawn_local(async move {
             while let Some(request) = requests.next().await {

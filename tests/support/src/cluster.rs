@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, ClusterView, Failure};
 use engine::consensus::NodeStatus;
-use settings::Settings;
 use raft::{Index, NodeId};
 use rnacos::server::Tuning;
+use settings::Settings;
 use tempfile::TempDir;
 
 /// Returns settings that compact the Raft log after a few hundred small writes.

@@ -7,9 +7,9 @@ use crate::http::{HttpResponse, Request, exchange, request};
 use crate::wait::{wait_until, with_timeout};
 use domain::state::FEATURE_LEVEL_MAX;
 use engine::local_command::{LocalCommand, LocalResponse};
-use settings::Settings;
 use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use rnacos::server::{Server, Tuning};
+use settings::Settings;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 

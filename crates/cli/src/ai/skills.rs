@@ -10,8 +10,8 @@ use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::ReleaseResult;
 use domain::ai::skill::{self, Files, InvalidSkill, Skill};
 use domain::ai::version::Version;
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
 pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> CommandResult {

@@ -11,8 +11,8 @@ use domain::ai::entries::EntryPart;
 use domain::model::{NamespaceId, OptionalAttribute, format_date_time};
 use domain::state::backup::Activity;
 use engine::backup::Backup;
-use settings::{Exposure, Settings};
 use engine::terminal::print_error;
+use settings::{Exposure, Settings};
 
 pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> CommandResult {
     let backup = Backup::open(&command.file)?;

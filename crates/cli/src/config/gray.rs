@@ -13,8 +13,8 @@ use crate::{CommandResult, Context, Failure, Output};
 use client::{ClientError, GrayStepResult, ReleaseOptions, RunningGrayRelease};
 use domain::model::format_date_time;
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
-use settings::Settings;
 use engine::terminal::print_error;
+use settings::Settings;
 
 pub(super) async fn run(command: &GrayCommand, settings: &Settings) -> CommandResult {
     let (args, step) = match command {

@@ -4,8 +4,8 @@ use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOption
 use crate::arguments::server::ConnectionArgs;
 use crate::output::warn;
 use crate::{Context, Exit, Failure, config, import};
-use settings::{DataLocation, InitialData, Settings};
 use migration::source::PathKind;
+use settings::{DataLocation, InitialData, Settings};
 
 pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), Failure> {
     let InitialData {

@@ -18,13 +18,13 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use engine::backup::Backup;
 use engine::clock;
-use settings::Settings;
 use engine::terminal::print_error;
 use migration::item::SourceEvent;
 use migration::live_server::read_data_missing_from_backup;
 use migration::r_nacos::{ExportFileWriter, ItemWriteResult};
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::read_blocking;
+use settings::Settings;
 
 pub(super) async fn export_to_file(
     file: &Path,

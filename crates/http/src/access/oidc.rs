@@ -14,8 +14,8 @@ use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
 use crate::{cookie, guard};
 use engine::error::{Error, Result};
-use settings::CALLBACK_PATHS;
 use rnacos_service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
+use settings::CALLBACK_PATHS;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -21,12 +21,12 @@ use crate::routes::{Api, Call, Route, route_table};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
-use syntax::environment_keys::Marks;
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::config::import_export::{ImportConflictPolicy, ImportItem, ImportTarget, TransferResult};
 use rnacos_service::config::promotion::confirmed_keys;
+use syntax::environment_keys::Marks;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -17,12 +17,12 @@ use domain::api::links::SOURCE_HEADER;
 use domain::config::{Client, ClientLabels, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
-use settings::Consistency;
 use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 use rnacos_service::Services;
 use rnacos_service::access::Identity;
 use rnacos_service::config::{ChosenVersion, ConfigRead, ServedVersion};
 use rnacos_service::relayed_reads::RelayedConfigRead;
+use settings::Consistency;
 
 const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
 const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");

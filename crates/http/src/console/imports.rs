@@ -23,8 +23,9 @@ use domain::model::Reason;
 use engine::error::{Error, Result};
 use migration::inventory::Inventory;
 use migration::notice::Topic;
-use rnacos_service::imports::{ImportOptions, ImportSource, JobStatus};
 use rnacos_service::{Caller, api_code};
+use rnacos_sync::WithMigration as _;
+use rnacos_sync::imports::{ImportOptions, ImportSource, JobStatus};
 
 extension_routes! {
     /// Imports a list of configs, services, users and other items from another registry.
@@ -111,8 +112,8 @@ fn import(call: Call<'_>, params: ImportParams) -> Result<HandlerOutput> {
             );
             return Err(Error::Invalid(reason));
         }
-        let done = services.migration.importer.import(items, &options).await?;
-        let importer = &services.migration.importer;
+        let done = services.migration().importer.import(items, &options).await?;
+        let importer = &services.migration().importer;
         let results = ImportResultsJson {
             results: done.results,
             broken_off: done.interruption.clone(),
@@ -136,7 +137,7 @@ fn interrupted_reply(cause: String, results: impl Serialize) -> Reply {
 
 async fn get_inventory(Context { services, .. }: Context, params: InventoryParams) -> Result<Inventory> {
     let source = parse_registry(&params.source, &params.same_as, params.resembles.as_deref())?;
-    let dependencies = Arc::clone(&services.migration.sync_dependencies);
+    let dependencies = Arc::clone(&services.migration().sync_dependencies);
     dependencies.inventory(source).await
 }
 
@@ -179,7 +180,7 @@ fn parse_import_options(
 }
 
 async fn get_import_job(Context { services, .. }: Context) -> Result<Option<JobStatus>> {
-    Ok(services.migration.imports.status().await)
+    Ok(services.migration().imports.status().await)
 }
 
 fn start_import(call: Call<'_>, params: ImportJobParams) -> Result<HandlerOutput> {
@@ -197,7 +198,7 @@ fn start_import(call: Call<'_>, params: ImportJobParams) -> Result<HandlerOutput
     let services = Arc::clone(call.services);
     let started = async move {
         services
-            .migration
+            .migration()
             .imports
             .start_job(source, wanted, options)
             .await
@@ -254,6 +255,6 @@ fn uploaded_source(
 }
 
 async fn cancel(Context { services, .. }: Context) -> Result<bool> {
-    services.migration.imports.cancel().await;
+    services.migration().imports.cancel().await;
     Ok(true)
 }

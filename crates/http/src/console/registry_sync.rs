@@ -15,11 +15,12 @@ use domain::api::sync::{
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::follow::requests::finish::{FinishCheck, RemainingClient};
-use rnacos_service::follow::requests::preview::Preview;
-use rnacos_service::follow::requests::start::SyncOptions;
-use rnacos_service::follow::requests::undecided::{UndecidedItem, UndecidedVersions};
-use rnacos_service::follow::{RegistryAddress, SiteInfo, SyncPhase, SyncSide, SyncStatus, SyncTask};
+use rnacos_sync::WithMigration as _;
+use rnacos_sync::follow::requests::finish::{FinishCheck, RemainingClient};
+use rnacos_sync::follow::requests::preview::Preview;
+use rnacos_sync::follow::requests::start::SyncOptions;
+use rnacos_sync::follow::requests::undecided::{UndecidedItem, UndecidedVersions};
+use rnacos_sync::follow::{RegistryAddress, SiteInfo, SyncPhase, SyncSide, SyncStatus, SyncTask};
 
 extension_routes! {
     /// Returns the registry sync task and its progress, or null if there is none.
@@ -89,11 +90,11 @@ parameters! {
 
 /// Returns the registry sync task and its progress; `null` if there is none.
 fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply_blocking(|services| services.migration.follow.status())
+    call.reply_blocking(|services| services.migration().follow.status())
 }
 
 async fn get_last_synced_state(Context { services, .. }: Context) -> Result<Vec<LastSyncedJson>> {
-    let base = services.migration.follow.load_last_synced_state().await?;
+    let base = services.migration().follow.load_last_synced_state().await?;
     Ok(Vec::from_iter(base.iter().filter_map(LastSyncedJson::new)))
 }
 
@@ -122,7 +123,7 @@ pub(super) fn parse_registry(
 fn select_base(call: Call<'_>, params: SyncBaseParams) -> Result<HandlerOutput> {
     let named = parse_registry(&params.source, &params.same_as, params.resembles.as_deref())?;
     let opens = call.request.method == http::Method::PUT;
-    let follow = Arc::clone(&call.services.migration.follow);
+    let follow = Arc::clone(&call.services.migration().follow);
     call.reply_async(follow.describe_base(named, opens, params.items))
 }
 
@@ -130,7 +131,7 @@ fn update_base(call: Call<'_>, params: BaseUpdateParams) -> Result<HandlerOutput
     let named = RegistryAddress::new(&params.source);
     let updates = serde_json::from_slice(&call.request.body)
         .map_err(|error| Error::Invalid(format!("invalid update of a sync base: {error}")))?;
-    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    let parts = Arc::clone(&call.services.migration().sync_dependencies);
     call.reply_async(async move { parts.update_base(&named, updates).await })
 }
 
@@ -139,7 +140,7 @@ async fn list_undecided(
     params: UndecidedListParams,
 ) -> Result<Vec<UndecidedItem>> {
     let registry = parse_address(&params.registry);
-    services.migration.follow.undecided_items(registry).await
+    services.migration().follow.undecided_items(registry).await
 }
 
 async fn get_undecided_versions(
@@ -147,7 +148,7 @@ async fn get_undecided_versions(
     params: UndecidedItemParams,
 ) -> Result<UndecidedVersions> {
     services
-        .migration
+        .migration()
         .sync_dependencies
         .undecided_versions(&params.item)
         .await
@@ -168,7 +169,7 @@ async fn resolve_undecided(Context { services, .. }: Context, params: ResolvePar
     }
     let registry = parse_address(&params.registry);
     services
-        .migration
+        .migration()
         .follow
         .resolve(registry, params.item.as_deref(), kept)
         .await
@@ -176,13 +177,13 @@ async fn resolve_undecided(Context { services, .. }: Context, params: ResolvePar
 
 async fn preview_sync(Context { services, .. }: Context, params: SyncParams) -> Result<Preview> {
     let (task, options) = parse_sync_task(&params)?;
-    let dependencies = Arc::clone(&services.migration.sync_dependencies);
+    let dependencies = Arc::clone(&services.migration().sync_dependencies);
     dependencies.preview(task, options).await
 }
 
 async fn start_sync(Context { services, caller }: Context, params: SyncParams) -> Result<bool> {
     let (task, options) = parse_sync_task(&params)?;
-    let dependencies = Arc::clone(&services.migration.sync_dependencies);
+    let dependencies = Arc::clone(&services.migration().sync_dependencies);
     dependencies.start_sync(task, options, &caller).await?;
     Ok(true)
 }
@@ -228,7 +229,7 @@ fn parse_sync_task(params: &SyncParams) -> Result<(SyncTask, SyncOptions)> {
 }
 
 async fn apply_sync_action(Context { services, caller }: Context, params: SyncActionParams) -> Result<bool> {
-    let follow = &services.migration.follow;
+    let follow = &services.migration().follow;
     match params.action.trim() {
         "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
         "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
@@ -243,18 +244,18 @@ async fn apply_sync_action(Context { services, caller }: Context, params: SyncAc
 
 /// Returns the information that another rnacos cluster needs before it replicates from this cluster.
 fn get_replication_info(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply(call.services.migration.follow.site_info())
+    call.reply(call.services.migration().follow.site_info())
 }
 
 async fn list_unmigrated_clients(Context { services, .. }: Context) -> Result<Vec<RemainingClient>> {
-    services.migration.follow.remaining_clients().await
+    services.migration().follow.remaining_clients().await
 }
 
 async fn finish_sync(
     Context { services, caller }: Context,
     params: FinishSyncParams,
 ) -> Result<FinishSyncResultJson> {
-    let migration = &services.migration;
+    let migration = services.migration();
     let check = if params.force {
         FinishCheck::default()
     } else {
@@ -272,7 +273,7 @@ async fn finish_sync(
         } else {
             SyncPhase::Ending
         };
-        services.migration.follow.set_phase(phase, &caller).await?;
+        services.migration().follow.set_phase(phase, &caller).await?;
     }
     Ok(FinishSyncResultJson {
         done: remaining.is_empty(),

@@ -28,6 +28,7 @@ use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, SortOrder
 use rnacos_service::naming::find::{HostFilter, HostInstance};
 use rnacos_service::naming::lists::{ListedService, ServiceFilter};
 use rnacos_service::search_pattern::SearchPattern;
+use rnacos_sync::WithMigration as _;
 
 extension_routes! {
     /// Searches MCP servers, agents, prompts and skills.
@@ -351,7 +352,7 @@ fn search_instances(call: Call<'_>, params: InstanceSearchParams) -> Result<Hand
             .collect();
         let health = Handle::current().block_on(services.naming.health.cluster_reports(&keys));
         let now_ms = clock::wall_ms();
-        let site = services.migration.follow.remote_address();
+        let site = services.migration().follow.remote_address();
         let shown = found
             .iter()
             .zip(&health)

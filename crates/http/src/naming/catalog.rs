@@ -13,6 +13,7 @@ use domain::access::Kind;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::naming::lists::{ListRange, ListedService, ServiceFilter};
+use rnacos_sync::WithMigration as _;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -81,7 +82,7 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
         .naming
         .registry
         .find_instances(&service, Some(cluster), window)?;
-    let site = call.services.migration.follow.remote_address();
+    let site = call.services.migration().follow.remote_address();
     let list: Vec<_> = found
         .iter()
         .map(|found| InstanceJson::with_remote_registry(&service, found, site.as_deref()))

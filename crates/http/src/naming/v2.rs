@@ -17,6 +17,7 @@ use domain::access::Kind;
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
 use rnacos_service::naming::lists::{ListRange, ListedInstance};
+use rnacos_sync::WithMigration as _;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -177,7 +178,7 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let wanted: Vec<_> = found.iter().filter(is_wanted).collect();
     let shown = wanted.iter().skip(window.skip).take(window.take);
-    let site = call.services.migration.follow.remote_address();
+    let site = call.services.migration().follow.remote_address();
     let shown: Vec<_> = shown
         .map(|found| InstanceJson::with_remote_registry(&service, found, site.as_deref()))
         .collect();

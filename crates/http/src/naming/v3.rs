@@ -28,6 +28,7 @@ use rnacos_service::naming;
 use rnacos_service::naming::lists::{
     ListRange, ListedInstance, ListedService, ServiceDescription, ServiceFilter,
 };
+use rnacos_sync::WithMigration as _;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -158,7 +159,7 @@ fn service_not_found_reply(error: Error) -> Result<HandlerOutput> {
 fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     match matching_instances(&call)? {
         (service, Ok(found)) => {
-            let site = call.services.migration.follow.remote_address();
+            let site = call.services.migration().follow.remote_address();
             call.reply(instance_json(&service, &found, site.as_deref()))
         }
         (_, Err(error)) => service_not_found_reply(error),
@@ -192,7 +193,7 @@ fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
                     .collect();
                 let health = services.naming.health.cluster_reports(&keys).await;
                 let now_ms = clock::wall_ms();
-                let site = services.migration.follow.remote_address();
+                let site = services.migration().follow.remote_address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
                 let until = services.naming.registry.reenable_times(&service, &places);
                 let shown = instance_json(&service, &items, site.as_deref())
@@ -370,7 +371,7 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
             settings: Default::default(),
             clusters: Default::default(),
         });
-    let site = services.migration.follow.remote_address();
+    let site = services.migration().follow.remote_address();
     let mut shown = Map::new();
     for (name, settings) in &clusters {
         let hosts: Vec<_> = found.iter().filter(|(place, _)| place.cluster == *name).collect();

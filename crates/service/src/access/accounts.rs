@@ -17,8 +17,8 @@ use domain::model::{Page, PageRequest};
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use settings::ExternalAuth;
 use engine::shutdown::Shutdown;
+use settings::ExternalAuth;
 
 /// Default name of the first administrator, as in Nacos.
 const DEFAULT_ADMIN_NAME: &str = "nacos";
@@ -212,13 +212,13 @@ impl Accounts {
     }
 
     /// Whether this user exists and is linked to an LDAP or SSO account.
-    pub(crate) fn is_external_user(&self, name: &str) -> bool {
+    pub fn is_external_user(&self, name: &str) -> bool {
         let directory = self.state.access_directory();
         directory.user(name).is_some_and(|user| user.external.is_some())
     }
 
     /// Whether a role can have permissions without having users.
-    pub(crate) fn is_role_mapped_or_in_token(&self, role: &str) -> bool {
+    pub fn is_role_mapped_or_in_token(&self, role: &str) -> bool {
         let directory = self.state.access_directory();
         self.external_auth.has_group_mapping_for_role(role)
             || directory.tokens().any(|(_, token)| *token.role == *role)
@@ -363,7 +363,8 @@ impl Accounts {
             .await
     }
 
-    pub(crate) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
+    /// Changes users, roles or permissions. A rejection by the state is an error.
+    pub async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
         if let DirectoryEdit::SetPassword {
             user,
             keep_tokens: true,
@@ -385,7 +386,8 @@ impl Accounts {
         }
     }
 
-    pub(crate) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
+    /// Proposes a change of users, roles or permissions, and returns its outcome.
+    pub async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
@@ -413,7 +415,8 @@ impl Accounts {
     }
 }
 
-pub(crate) fn check_name(what: &'static str, name: &str) -> Result<()> {
+/// Checks the name of a user, role or resource. `what` names it in the error.
+pub fn check_name(what: &'static str, name: &str) -> Result<()> {
     let fits = name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control);
     if name.trim().is_empty() || !fits {
         return Err(Error::Invalid(format!(

@@ -359,12 +359,12 @@ impl AiResources {
     }
 
     /// Whether this cluster has the prompt or skill.
-    pub(crate) fn exists(&self, key: &Key) -> bool {
+    pub fn exists(&self, key: &Key) -> bool {
         self.applied.find(key).is_some()
     }
 
     /// Reports what an operator has withdrawn in this cluster, and the import of `copy` would give to clients again.
-    pub(crate) fn reverted_withdrawal(&self, copy: &ExportedAiVersion) -> Option<String> {
+    pub fn reverted_withdrawal(&self, copy: &ExportedAiVersion) -> Option<String> {
         self.applied
             .find(&remote_version_key(copy).ok()?)?
             .reverted_withdrawal(copy)
@@ -517,7 +517,7 @@ fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> 
 }
 
 /// The key of the prompt or skill that a remote version belongs to.
-pub(crate) fn remote_version_key(copy: &ExportedAiVersion) -> Result<Key> {
+pub fn remote_version_key(copy: &ExportedAiVersion) -> Result<Key> {
     resource_key(
         copy.kind,
         &super::store::parse_namespace(Some(&copy.namespace))?,

@@ -7,13 +7,13 @@ use domain::state::{ReadError, Reader};
 use engine::error::{Error, Result};
 
 /// Runs `work` on a blocking thread. A panic becomes an internal error.
-pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
     let result = engine::blocking::spawn_blocking(work).await;
     result.map_err(|error| Error::Internal(error.to_string()))
 }
 
 /// Reads from storage on a blocking thread.
-pub(crate) async fn read_storage<T: Send + 'static>(
+pub async fn read_storage<T: Send + 'static>(
     state: &Arc<Reader>,
     read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
 ) -> Result<T> {

@@ -4,7 +4,7 @@ use domain::state::{Outcome, ReadError};
 use engine::error::Error;
 
 /// Builds the error for a state machine outcome that is impossible for the proposed command.
-pub(crate) fn unexpected_outcome_error(outcome: Outcome) -> Error {
+pub fn unexpected_outcome_error(outcome: Outcome) -> Error {
     match outcome {
         Outcome::Unknown => Error::from(engine::consensus::ProposeError::Unknown),
         Outcome::ApprovalMissing => Error::NeedsApproval,
@@ -14,7 +14,7 @@ pub(crate) fn unexpected_outcome_error(outcome: Outcome) -> Error {
 }
 
 /// The client error for a failed storage read.
-pub(crate) fn table_read_error(error: ReadError) -> Error {
+pub fn table_read_error(error: ReadError) -> Error {
     match error {
         ReadError::Reloading => Error::Unavailable(error.to_string()),
         other => Error::Internal(other.to_string()),

@@ -69,7 +69,7 @@ pub struct ClusterLabel {
     /// ID of the cluster; empty while it is not known.
     id: String,
     /// ID of the cluster from whose data this one was restored or recovered.
-    pub(crate) former_id: Option<String>,
+    pub former_id: Option<String>,
     /// Display name of the cluster, if any.
     pub title: Option<String>,
     /// Display colour of the cluster, as `#rrggbb`.
@@ -139,7 +139,7 @@ impl ThisNode {
     }
 
     /// ID of the cluster; empty while it is not known.
-    pub(crate) fn cluster_id(&self) -> &str {
+    pub fn cluster_id(&self) -> &str {
         &self.cluster.id
     }
 

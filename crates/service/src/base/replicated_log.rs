@@ -61,7 +61,7 @@ impl ReplicatedLog {
     }
 
     /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
-    pub(crate) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
+    pub async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
         self.check_command_namespaces_writable(caller, &command)?;
         self.submit_command(caller, self.audit_author(caller, &command), command)
             .await
@@ -98,7 +98,7 @@ impl ReplicatedLog {
 
     /// Checks once that the client of an import or a clone has not given up. Returns the caller for its writes, which
     /// fail for that reason only if the connection is closed.
-    pub(crate) async fn begin_import(&self, caller: &Caller) -> Result<Caller> {
+    pub async fn begin_import(&self, caller: &Caller) -> Result<Caller> {
         if caller.waiting_client.is_some() && !caller.release_options.is_dry_run {
             self.check_client_still_waits(caller, clock::now() + self.write_timeout)
                 .await?;
@@ -296,7 +296,7 @@ impl ReplicatedLog {
     }
 
     /// The Raft core.
-    pub(crate) fn consensus(&self) -> &Handle {
+    pub fn consensus(&self) -> &Handle {
         &self.consensus
     }
 }

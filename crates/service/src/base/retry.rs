@@ -13,9 +13,7 @@ const RETRY_DURATION_MAX: Duration = Duration::from_secs(10);
 
 /// Repeats a step while its error proves that it has written nothing. After an unknown outcome, a second attempt would
 /// report a written item as unchanged.
-pub(crate) async fn retry_if_unwritten<T, Step: Future<Output = Result<T>>>(
-    step: impl Fn() -> Step,
-) -> Result<T> {
+pub async fn retry_if_unwritten<T, Step: Future<Output = Result<T>>>(step: impl Fn() -> Step) -> Result<T> {
     let deadline = clock::now() + RETRY_DURATION_MAX;
     let mut attempt = 1;
     loop {

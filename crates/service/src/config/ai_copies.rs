@@ -18,7 +18,7 @@ use domain::state::Reader;
 use engine::error::Result;
 
 /// A config that is about to be written as a part of an MCP server or agent.
-pub(crate) struct IncomingPart<'a> {
+pub struct IncomingPart<'a> {
     state: &'a Reader,
     key: &'a ConfigKey,
     content: &'a str,
@@ -29,7 +29,7 @@ pub(crate) struct IncomingPart<'a> {
 
 impl<'a> IncomingPart<'a> {
     /// `None` for an ordinary config. The application name of tools and resources is the name of their server.
-    pub(crate) fn new(
+    pub fn new(
         state: &'a Reader,
         key: &'a ConfigKey,
         app_name: &str,
@@ -52,7 +52,7 @@ impl<'a> IncomingPart<'a> {
     }
 
     /// Reports that the namespace has another MCP server with this name. The state would reject only the summary.
-    pub(crate) fn name_conflict(&self) -> Option<String> {
+    pub fn name_conflict(&self) -> Option<String> {
         if self.part.entry.kind != EntryKind::McpServer {
             return None;
         }
@@ -72,7 +72,7 @@ impl<'a> IncomingPart<'a> {
     }
 
     /// Reports that the write would revert a rollback or a withdrawal, or replace what an application has released.
-    pub(crate) fn reverted_change(&self) -> Option<String> {
+    pub fn reverted_change(&self) -> Option<String> {
         let stored = self.stored_summary()?;
         let change = match &self.part.version {
             Some(version) => self.reverted_change_of_version(&stored, version)?,

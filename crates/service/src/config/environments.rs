@@ -13,9 +13,9 @@ use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query};
-use syntax::environment_keys::{Content, Marks, intended_differences, merge};
 use domain::model::{Md5, NamespaceId, Page, PageRequest};
 use engine::error::Result;
+use syntax::environment_keys::{Content, Marks, intended_differences, merge};
 
 /// Maximum number of namespaces in one comparison; a wider table would be unreadable.
 pub const ENVIRONMENTS_MAX: usize = 12;

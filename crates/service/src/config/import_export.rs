@@ -27,10 +27,10 @@ use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
-use syntax::environment_keys::Marks;
 use domain::kinds::CopyOperation;
 use domain::model::{ConfigKey, NamespaceId, Reason, reserved_names};
 use engine::error::{Error, Result};
+use syntax::environment_keys::Marks;
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;

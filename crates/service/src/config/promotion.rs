@@ -29,11 +29,11 @@ use domain::api::promotion::{
 use domain::application_data::ApplicationData;
 use domain::config::batch::BatchStepOperation;
 use domain::config::{Entry, VersionSelector, attribute_values};
-use syntax::environment_keys::Marks;
 use domain::model::{Attributes, ConfigKey, NamespaceId};
 use domain::namespace::Settings;
 use domain::secret::{SecretId, reference};
 use engine::error::Result;
+use syntax::environment_keys::Marks;
 
 /// Maximum number of configs on a page.
 const PAGE_CONFIGS_MAX: usize = 1_000;

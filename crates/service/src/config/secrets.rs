@@ -298,13 +298,14 @@ impl SecretStore<'_> {
         Ok(encode_secret(&*self.get(id)?))
     }
 
-    pub(crate) fn get(self, id: &SecretId) -> Result<Arc<Secret>> {
+    /// A secret with all its versions. A missing one is an error.
+    pub fn get(self, id: &SecretId) -> Result<Arc<Secret>> {
         let secret = self.0.state.secrets().get(id).cloned();
         secret.ok_or_else(|| rejection_error(id, SecretError::Missing))
     }
 
     /// Replaces a secret in a read-only replica with the copy from the primary cluster.
-    pub(crate) async fn copy(self, id: &SecretId, secret: Secret) -> Result<()> {
+    pub async fn copy(self, id: &SecretId, secret: Secret) -> Result<()> {
         self.propose(&Caller::registry_sync(), id, SecretEdit::Copy(secret))
             .await
             .map(drop)

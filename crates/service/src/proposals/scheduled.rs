@@ -16,9 +16,9 @@ use crate::base::failure_log::FailureLog;
 use crate::base::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
 use domain::state::Event;
-use syntax::without_content_excerpt;
 use engine::clock;
 use engine::error::{Error, Result};
+use syntax::without_content_excerpt;
 
 /// Maximum wait before the clock is read again, because it may have been adjusted.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(10);

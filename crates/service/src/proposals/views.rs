@@ -14,12 +14,14 @@ use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::exemptions::Exemption;
 use domain::proposal::review::{ProposalView, ProposedContent, lossy_text};
+use domain::proposal::{
+    EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedChange, ProposedRules, Rule, RulesPreview,
+};
 use domain::secret::reference;
-use syntax::Format;
-use domain::proposal::{ProposedChange, EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
 use domain::state::{ReadError, Reader};
 use engine::clock;
 use engine::error::Result;
+use syntax::Format;
 
 /// How far back [`automated_writers`] searches the audit log, in milliseconds.
 const AUTOMATED_WRITERS_LOOKBACK_MS: i64 = 30 * 86_400_000;
@@ -292,7 +294,10 @@ fn find_syntax_error(proposed: &ProposedContent, change: &ProposedChange) -> Opt
     let checked = if change.secret_versions.is_empty() {
         syntax::check(format, text)
     } else {
-        syntax::check(format, &lossy_text(&reference::replace(text.as_bytes(), |_| None)))
+        syntax::check(
+            format,
+            &lossy_text(&reference::replace(text.as_bytes(), |_| None)),
+        )
     };
     checked.err().map(|error| error.to_string())
 }

@@ -20,7 +20,8 @@ const PART_BYTES_MAX: usize = 8 << 20;
 /// A validated publish request.
 #[derive(Clone, Debug)]
 pub struct ValidatedPublish {
-    pub(crate) publish: Box<Publish>,
+    /// The content and attributes to publish.
+    pub publish: Box<Publish>,
     /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
     /// for a syntax error.
     pub(crate) is_copy: bool,
@@ -43,26 +44,26 @@ pub(crate) enum References {
 
 impl ValidatedPublish {
     /// Attaches the config's history from another registry.
-    pub(crate) fn with_history(mut self, history: Vec<ImportedChange>) -> ValidatedPublish {
+    pub fn with_history(mut self, history: Vec<ImportedChange>) -> ValidatedPublish {
         self.publish.imported_history = history;
         self
     }
 
     /// Pins exactly these secret versions. If there are none, secret references in the content stay literal text.
-    pub(crate) fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
+    pub fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
         self.publish.secrets = requests;
         self.references = References::Planned;
         self
     }
 
     /// Marks the content as imported from a registry or backup, so that a syntax error does not reject it.
-    pub(crate) fn mark_as_imported(mut self) -> ValidatedPublish {
+    pub fn mark_as_imported(mut self) -> ValidatedPublish {
         self.is_copy = true;
         self
     }
 
     /// Like [`ValidatedPublish::mark_as_imported`], but references to secrets are checked as in any other publish.
-    pub(crate) fn mark_as_imported_from_file(mut self) -> ValidatedPublish {
+    pub fn mark_as_imported_from_file(mut self) -> ValidatedPublish {
         if self.references == References::Detect {
             self.references = References::FromFile;
         }

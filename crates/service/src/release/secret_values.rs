@@ -11,10 +11,10 @@ use domain::config::batch::StoredConfigVersions;
 use domain::config::{Publish, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, ConfigType};
 use domain::secret::SecretId;
-use syntax::reference_position::{self, Fidelity, Place};
 use domain::syntax::Mode;
-use syntax::Format;
 use engine::error::{Error, Result};
+use syntax::Format;
+use syntax::reference_position::{self, Fidelity, Place};
 
 impl Releases {
     /// For each secret reference that a publish adds or moves, checks that a parser would read the secret's released

@@ -171,7 +171,7 @@ impl SecretResolver {
     }
 
     /// The config versions that this node cannot serve, because an encryption key or a secret is missing.
-    pub(crate) fn unresolvable_versions(&self) -> Vec<SelectedVersion> {
+    pub fn unresolvable_versions(&self) -> Vec<SelectedVersion> {
         let mut versions = self.state.versions_with_secrets();
         versions.retain(|version| self.pinned_values(version).is_err());
         versions

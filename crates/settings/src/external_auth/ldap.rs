@@ -3,8 +3,8 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::definitions::*;
 use super::{GroupRoles, StoredSecret, read_stored_secret};
+use crate::definitions::*;
 use crate::{Sources, value_parsers};
 
 /// The LDAP directory, and how to look up users and their groups in it.
@@ -110,7 +110,11 @@ struct RawLdapSettings {
 impl RawLdapSettings {
     fn from_sources(sources: &mut Sources) -> RawLdapSettings {
         let enabled = sources.read_optional(&RNACOS_LDAP_ENABLE);
-        let password = read_stored_secret(sources, &RNACOS_LDAP_BIND_PASSWORD, &RNACOS_LDAP_BIND_PASSWORD_FILE);
+        let password = read_stored_secret(
+            sources,
+            &RNACOS_LDAP_BIND_PASSWORD,
+            &RNACOS_LDAP_BIND_PASSWORD_FILE,
+        );
         let mut text = |name| sources.read_text(name);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
@@ -169,8 +173,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     };
     let urls = sources.parse(&RNACOS_LDAP_URL, url).unwrap_or_default();
     let starttls = texts.starttls.as_deref();
-    let starttls = starttls
-        .and_then(|text| sources.parse(&RNACOS_LDAP_STARTTLS, text));
+    let starttls = starttls.and_then(|text| sources.parse(&RNACOS_LDAP_STARTTLS, text));
     let starttls = starttls.unwrap_or(false);
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.report_error(

@@ -1,10 +1,10 @@
 //! The r-nacos variables for a plain OAuth 2 identity provider. As in r-nacos, they apply only if OAuth 2 is enabled.
 
-use crate::definitions::*;
 use super::oidc::{Oidc, Provider};
 use super::{GroupRoles, Secret, StoredSecret};
 use crate::Sources;
 use crate::declaration::Optional;
+use crate::definitions::*;
 
 /// The unparsed values of the OAuth 2 settings. All are read on every start, so that `--print-settings` shows them.
 struct RawOauth2Settings {
@@ -57,7 +57,11 @@ impl RawOauth2Settings {
             );
             return None;
         };
-        let origin = if given.is_some() { setting } else { &RNACOS_OAUTH2_SERVER_URL };
+        let origin = if given.is_some() {
+            setting
+        } else {
+            &RNACOS_OAUTH2_SERVER_URL
+        };
         sources.parse(origin, &text)
     }
 }
@@ -84,7 +88,12 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         texts.authorization.as_ref(),
         "/oauth/authorize",
     );
-    let token = texts.endpoint_url(sources, &RNACOS_OAUTH2_TOKEN_URL, texts.token.as_ref(), "/oauth/token");
+    let token = texts.endpoint_url(
+        sources,
+        &RNACOS_OAUTH2_TOKEN_URL,
+        texts.token.as_ref(),
+        "/oauth/token",
+    );
     let user_info = texts.endpoint_url(
         sources,
         &RNACOS_OAUTH2_USERINFO_URL,

@@ -1,7 +1,7 @@
 //! Settings of the identity provider.
 
-use crate::definitions::*;
 use super::{GroupRoles, StoredSecret, read_stored_secret};
+use crate::definitions::*;
 use crate::{Sources, value_parsers};
 
 /// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
@@ -109,7 +109,11 @@ impl RawOidcSettings {
         RawOidcSettings {
             issuer: sources.read_optional(&RNACOS_OIDC_ISSUER),
             client_id: sources.read_optional(&RNACOS_OIDC_CLIENT_ID),
-            client_secret: read_stored_secret(sources, &RNACOS_OIDC_CLIENT_SECRET, &RNACOS_OIDC_CLIENT_SECRET_FILE),
+            client_secret: read_stored_secret(
+                sources,
+                &RNACOS_OIDC_CLIENT_SECRET,
+                &RNACOS_OIDC_CLIENT_SECRET_FILE,
+            ),
             redirect_url: sources.read_optional(&RNACOS_OIDC_REDIRECT_URL),
             scopes: sources.read(&RNACOS_OIDC_SCOPES),
             user_claim: sources.read_optional(&RNACOS_OIDC_USER_CLAIM),
@@ -140,9 +144,15 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let given = all.into_iter().find(|name| sources.is_set(name))?;
     for (name, is_given) in [
         (RNACOS_OIDC_ISSUER.name, sources.is_set(RNACOS_OIDC_ISSUER.name)),
-        (RNACOS_OIDC_CLIENT_ID.name, sources.is_set(RNACOS_OIDC_CLIENT_ID.name)),
+        (
+            RNACOS_OIDC_CLIENT_ID.name,
+            sources.is_set(RNACOS_OIDC_CLIENT_ID.name),
+        ),
         (RNACOS_OIDC_CLIENT_SECRET.name, texts.client_secret.is_some()),
-        (RNACOS_OIDC_REDIRECT_URL.name, sources.is_set(RNACOS_OIDC_REDIRECT_URL.name)),
+        (
+            RNACOS_OIDC_REDIRECT_URL.name,
+            sources.is_set(RNACOS_OIDC_REDIRECT_URL.name),
+        ),
     ] {
         if !is_given {
             sources.report_error(name, &format!("this setting is required when {given} is set"));

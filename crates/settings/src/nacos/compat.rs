@@ -7,9 +7,9 @@ use std::io::ErrorKind;
 
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::definitions::{RNACOS_API_LOGIN_TIMEOUT, RNACOS_NACOS_COMPAT};
 use super::properties::{Properties, Property, ReadFile};
 use crate::access::{TOKEN_TTL_MAX_S, TOKEN_TTL_MIN_S};
+use crate::definitions::{RNACOS_API_LOGIN_TIMEOUT, RNACOS_NACOS_COMPAT};
 use crate::{GRPC_PORT_OFFSET, Sources, value_parsers};
 use domain::model::address::split_host_port;
 use domain::model::time_zone::parse_time_zone;

@@ -7,11 +7,11 @@ use crate::config::Configs;
 use domain::api::promotion::PromotionReason;
 use domain::application_data::is_mapping_name;
 use domain::config::Entry;
-use syntax::environment_keys::{self, Content, HoldReason, Marks, Merged};
 use domain::follow::{application_names, keep_providers};
 use domain::model::{Attributes, ConfigKey, Reason};
-use syntax::Format;
 use engine::error::{Error, Result};
+use syntax::Format;
+use syntax::environment_keys::{self, Content, HoldReason, Marks, Merged};
 
 pub(super) struct PromotedContent {
     pub(super) merged: Merged,

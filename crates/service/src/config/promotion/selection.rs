@@ -7,9 +7,9 @@ use crate::config::{Configs, RawConfigName};
 use domain::access::Kind;
 use domain::api::promotion::{PromotionRequest, SelectedConfig};
 use domain::config::{Pattern, Query};
-use syntax::environment_keys::Marks;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
+use syntax::environment_keys::Marks;
 
 /// Maximum number of configs that a request names.
 const NAMED_CONFIGS_MAX: usize = 10_000;

@@ -1,0 +1,204 @@
+//! Imports configs, with their history and gray versions.
+
+use client::Attributes;
+use migration::item::{
+    Config, ConfigHistoryEntry, GrayVersionItem, ItemName, Operation, ReportedAttributes, is_import_message,
+};
+
+use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
+use crate::follow::SyncDependencies;
+use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
+use domain::config::{self, ImportedChange, RuleKind};
+use domain::model::{ConfigKey, Md5, PageRequest};
+use domain::state::IMPORTED_HISTORY_MAX;
+use engine::error::Result;
+use rnacos_service::base::blocking::read_storage;
+use rnacos_service::config::{NewGrayVersion, PublishRequest, RawConfigName};
+use rnacos_service::release::ValidatedPublish;
+
+/// A `casMd5` value that matches no content, so the config is written only if it does not exist.
+const CREATE_ONLY_MD5: &str = "0";
+
+/// Number of recent history rows of a config that are searched for its last beta publish.
+const SCANNED_CHANGES_MAX: usize = 100;
+
+/// Describes how an imported config differs from the local version; `None` if there is no local version.
+fn describe_differences(
+    here: Option<(Md5, Attributes)>,
+    content: &str,
+    wanted: &Attributes,
+) -> Option<String> {
+    let (md5, known) = here?;
+    let text = (md5 != Md5::of(content.as_bytes())).then_some("text");
+    let differences = text.into_iter().chain(wanted.differing_attribute_names(&known));
+    let differences: Vec<_> = differences.collect();
+    if differences.is_empty() {
+        return Some(String::new());
+    }
+    Some(format!("the local copy differs: {}", differences.join(", ")))
+}
+
+pub(super) fn raw_name(it: &ItemName) -> RawConfigName<'_> {
+    RawConfigName {
+        namespace: Some(&it.namespace),
+        group: Some(&it.group),
+        data_id: Some(&it.name),
+    }
+}
+
+impl SyncDependencies {
+    /// MD5 of the config's content; `None` if there is no such config.
+    pub(super) fn content_md5_hex(&self, it: &ItemName) -> Option<String> {
+        let entry = self.configs.state.get(&raw_name(it).key().ok()?)?;
+        Some(entry.md5.to_string())
+    }
+
+    /// Whether the beta version of a config was last published by an import.
+    pub(super) async fn is_imported_beta(&self, key: &ConfigKey) -> Result<bool> {
+        let key = key.clone();
+        let page = PageRequest {
+            number: 1,
+            size: SCANNED_CHANGES_MAX,
+        };
+        let changes = read_storage(&self.configs.state, move |state| {
+            state.history_without_contents(&key, page)
+        })
+        .await?;
+        let is_beta = |selector: &config::VersionSelector| matches!(selector, config::VersionSelector::Gray { name, .. } if &**name == "beta");
+        let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
+        Ok(newest.is_some_and(|change| is_import_message(&change.message)))
+    }
+
+    pub(super) async fn import_config(
+        &self,
+        mut it: Config,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
+        let key = raw_name(&it.name).key()?;
+        let here = self.configs.state.get(&key);
+        let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));
+        // A source that does not provide descriptions must not delete the local ones.
+        let wanted = match &known {
+            Some(known) if it.reported != ReportedAttributes::All => {
+                std::mem::take(&mut it.attributes).with_fallback(&known.without(&it.cleared))
+            }
+            _ => std::mem::take(&mut it.attributes),
+        };
+        let wanted = wanted.to_stored_attributes(&it.name.name);
+        let here = here.map(|entry| entry.md5).zip(known);
+        let differences = describe_differences(here, &it.content, &Attributes::from(&wanted));
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Skip(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
+        };
+        let mut notes = Vec::new();
+        if outcome != Outcome::Created {
+            // Do not import history for a config that already has a local history.
+            it.history.clear();
+        }
+        let dropped = it.truncate_history(IMPORTED_HISTORY_MAX);
+        if dropped > 0 {
+            notes.push(format!(
+                "skipped the oldest history versions ({dropped}): the history is too large"
+            ));
+        }
+        let history = std::mem::take(&mut it.history);
+        let new = PublishRequest {
+            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
+            message: Some(&options.message),
+            ..PublishRequest::with_attributes(raw_name(&it.name), it.content.as_str().into(), &wanted)
+        };
+        let publication = self.configs.prepare_publish(new, &options.caller)?;
+        let earlier = history
+            .into_iter()
+            .map(|change| to_imported_change(change, &it.name.name));
+        let publication = mark_origin(publication.with_history(earlier.collect()), options);
+        notes.extend(self.configs.publish(publication, &options.caller).await?);
+        Ok(ItemImportResult::new(outcome, notes.join("; ")))
+    }
+
+    pub(super) async fn import_gray_version(
+        &self,
+        it: GrayVersionItem,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
+        let config = &it.config;
+        let key = raw_name(&config.name).key()?;
+        let here = self.configs.state.gray_version(&key, &it.gray_name);
+        let is_other_rule = here.as_ref().is_some_and(|gray| {
+            let rule = &gray.rule;
+            rule.kind != RuleKind::from_name(&it.rule.kind)
+                || *rule.expression != *it.rule.expression
+                || rule.priority != it.rule.priority
+        });
+        let known = here.as_ref().map(|gray| Attributes::from(&*gray.attributes));
+        let wanted = match &known {
+            Some(known) => config.attributes.clone().with_fallback(known),
+            None => config.attributes.clone(),
+        };
+        let wanted = wanted.to_stored_attributes(&config.name.name);
+        let has_new_content = here
+            .as_ref()
+            .is_none_or(|gray| gray.md5 != Md5::of(config.content.as_bytes()));
+        let here = here.map(|gray| gray.md5).zip(known);
+        let mut differences = describe_differences(here, &config.content, &Attributes::from(&wanted));
+        if is_other_rule {
+            differences = Some("the local copy differs: rule".to_owned());
+        }
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Skip(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
+        };
+        let new = PublishRequest {
+            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
+            message: Some(&options.message),
+            gray: Some(NewGrayVersion {
+                name: &it.gray_name,
+                kind: &it.rule.kind,
+                version: &it.rule.version,
+                expression: &it.rule.expression,
+                priority: it.rule.priority,
+            }),
+            ..PublishRequest::with_attributes(raw_name(&config.name), config.content.as_str().into(), &wanted)
+        };
+        let mut publication = mark_origin(self.configs.prepare_publish(new, &options.caller)?, options);
+        // No source records which stable version the content was derived from, so it may be missing a hotfix.
+        let has_unknown_base = has_new_content && self.configs.state.get(&key).is_some();
+        if has_unknown_base {
+            publication.publish.gray_base = BaseUpdate::Set(UNKNOWN_BASE);
+        }
+        let warning = self.configs.publish(publication, &options.caller).await?;
+        let mut notes = Vec::from_iter(warning);
+        if has_unknown_base {
+            notes.push(
+                "the base of this gray version is unknown: merge it with the stable version before you promote it"
+                    .to_owned(),
+            );
+        }
+        Ok(ItemImportResult::new(outcome, notes.join("; ")))
+    }
+}
+
+/// Only a registry shows that applications already get a content as it is. A file may have been written by hand.
+fn mark_origin(publication: ValidatedPublish, options: &ImportOptions) -> ValidatedPublish {
+    if options.registry.is_some() {
+        publication.mark_as_imported()
+    } else {
+        publication.mark_as_imported_from_file()
+    }
+}
+
+fn to_imported_change(change: ConfigHistoryEntry, data_id: &str) -> ImportedChange {
+    ImportedChange {
+        operation: match change.operation {
+            Operation::Insert => config::Operation::Insert,
+            Operation::Update => config::Operation::Update,
+            Operation::Delete => config::Operation::Delete,
+        },
+        content: change.content.into(),
+        attributes: change.attributes.to_stored_attributes(data_id),
+        at_ms: change.at_ms,
+        user: change.user.into(),
+        ip: change.ip.into(),
+    }
+}
