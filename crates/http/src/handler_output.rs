@@ -31,7 +31,7 @@ impl HandlerOutput {
     ) -> HandlerOutput {
         let services = Arc::clone(services);
         HandlerOutput::deferred(async move {
-            let work = tokio::task::spawn_blocking(move || work(&services));
+            let work = engine::blocking::spawn_blocking(move || work(&services));
             work.await
                 .unwrap_or_else(|error| Err(Error::Internal(error.to_string())))
         })
@@ -46,11 +46,11 @@ impl HandlerOutput {
         let services = Arc::clone(services);
         HandlerOutput::deferred(async move {
             let (writer, content) = AdaptiveBodyWriter::new();
-            tokio::task::spawn_blocking(move || {
+            drop(engine::blocking::spawn_blocking(move || {
                 let mut list = ListResponseWriter { writer, dialect };
                 let written = write(&services, &mut list);
                 list.writer.end(written);
-            });
+            }));
             let ended = |_| {
                 Err(Error::Internal(
                     "failed to stream the complete list response".to_owned(),

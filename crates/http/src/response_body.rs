@@ -73,10 +73,10 @@ impl ResponseBody {
         write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static,
     ) -> ResponseBody {
         let (mut writer, content) = ResponseBody::streamed();
-        tokio::task::spawn_blocking(move || {
+        drop(engine::blocking::spawn_blocking(move || {
             let created = write(&mut writer);
             writer.end(created);
-        });
+        }));
         content
     }
 }
@@ -254,7 +254,7 @@ mod tests {
 
     async fn received_bytes(write: impl FnOnce(ChunkWriter) + Send + 'static) -> io::Result<usize> {
         let (writer, content) = ResponseBody::streamed();
-        let work = tokio::task::spawn_blocking(move || write(writer));
+        let work = engine::blocking::spawn_blocking(move || write(writer));
         let body = content.collect().await.map(|body| body.to_bytes().len());
         work.await.expect("no panic");
         body

@@ -288,7 +288,7 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let with_release = call.includes_release_id()?;
     Ok(HandlerOutput::deferred(async move {
-        let opened = tokio::task::spawn_blocking(move || Archive::open(source)).await;
+        let opened = engine::blocking::spawn_blocking(move || Archive::open(source)).await;
         let none = |why, reason: String| {
             Ok(empty_import_reply(
                 dialect,

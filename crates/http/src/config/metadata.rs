@@ -23,7 +23,7 @@ fn update_config_metadata(call: Call<'_>) -> Result<HandlerOutput> {
     let changed = async move {
         let reader = Arc::clone(&services);
         let wanted = key.clone();
-        let known = tokio::task::spawn_blocking(move || reader.configs.detail(&wanted)).await;
+        let known = engine::blocking::spawn_blocking(move || reader.configs.detail(&wanted)).await;
         let known = known.map_err(|error| Error::Internal(error.to_string()))??;
         let known = known
             .ok_or_else(|| Error::NotFound("Config not exist, please publish Config first.".to_owned()))?;

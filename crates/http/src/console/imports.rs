@@ -100,7 +100,8 @@ fn import(call: Call<'_>, params: ImportParams) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
-        let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
+        let items =
+            engine::blocking::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
         let items = items.map_err(|error| {
             Error::Invalid(format!("the request body must be a JSON array of items: {error}"))

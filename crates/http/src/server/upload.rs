@@ -167,7 +167,7 @@ async fn append(file: &File, bytes: Vec<u8>) -> Result<(), BodyRejection> {
 async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, BodyRejection> {
-    let result = tokio::task::spawn_blocking(operation).await;
+    let result = engine::blocking::spawn_blocking(operation).await;
     result.map_err(io::Error::other).flatten().map_err(|error| {
         tracing::warn!(%error, "failed to receive uploaded file");
         let text = "failed to store the uploaded file; see the server log for details";

@@ -280,7 +280,8 @@ impl ImportJobs {
             };
             job.record_job_result(done);
             let status = job.status(node.id());
-            let written = tokio::task::spawn_blocking(move || store_job_status(node.data_dir(), &status));
+            let written =
+                engine::blocking::spawn_blocking(move || store_job_status(node.data_dir(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
@@ -423,7 +424,7 @@ impl ImportJob {
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let mut report = self.progress.lock().batcher.report.clone_for_comparison();
-        let compared = tokio::task::spawn_blocking(move || {
+        let compared = engine::blocking::spawn_blocking(move || {
             report.compare_with_target(|name| importer.sync.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });

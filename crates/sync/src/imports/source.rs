@@ -260,7 +260,7 @@ impl ImportSource {
                     Some((*bytes, node.temp_dir_with_free_space(*bytes as u64)?.to_owned()))
                 });
                 let (bytes_max, dir) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
-                let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(dir)).await;
+                let file = engine::blocking::spawn_blocking(|| tempfile::tempfile_in(dir)).await;
                 let file = file.map_err(|error| unstored(&error))?;
                 let file = file.map_err(|error| unstored(&error))?;
                 let mut file = fetch_backup(&route, &token, file, bytes_max).await?;
@@ -313,6 +313,6 @@ fn open_file(path: &Path) -> Result<Box<dyn Read + Send>> {
 
 async fn load_dump(mut file: Box<dyn Read + Send>, options: DumpOptions, node: &ThisNode) -> Result<Dump> {
     let dir = node.data_dir().to_owned();
-    let dump = tokio::task::spawn_blocking(move || Dump::load(&mut file, &dir, options)).await;
+    let dump = engine::blocking::spawn_blocking(move || Dump::load(&mut file, &dir, options)).await;
     dump.map_err(|error| SourceError::Unreadable(error.to_string()))?
 }
