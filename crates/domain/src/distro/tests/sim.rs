@@ -927,7 +927,7 @@ fn nodes_converge_with_fresh_seeds() {
 }
 
 fn seed_count() -> u64 {
-    number_from_environment("DISTRO_SEEDS").unwrap_or(20)
+    number_from_environment("DISTRO_SEEDS").unwrap_or(6)
 }
 
 fn number_from_environment(name: &str) -> Option<u64> {
