@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PASSWORD, fits, setUp, shoot, visit } from './server.mjs';
 
-// A health check would look up the long host name of an instance.
-const at = setUp({ settings: { RNACOS_PARAM_CHECK: 'false', RNACOS_NAMING_HEALTH_CHECKS: 'off' } });
+const at = setUp({ settings: { RNACOS_PARAM_CHECK: 'false' } });
 
 const MARKUP = `<img src=x onerror="window.ran=1"><script>window.ran=1</script>'"&lt;{{7*7}}$t(Close)`;
 const LONG = 'w'.repeat(120);

@@ -19,8 +19,7 @@ pub const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "
 /// With this setting, a server is not a local node, so it accepts forwarding headers and any host name.
 pub const OPEN_TO_OTHER_MACHINES: (&str, &str) = ("RNACOS_ENABLE_OPEN_API_AUTH", "false");
 
-/// For a test that sets the health of an instance itself, or that registers a persistent instance with a host name. A
-/// check would look that name up.
+/// For a test that sets the health of an instance itself.
 pub const HEALTH_CHECKS_OFF: (&str, &str) = ("RNACOS_NAMING_HEALTH_CHECKS", "off");
 
 /// With these settings, health checks connect to persistent instances. Each must be a loopback socket of the test.

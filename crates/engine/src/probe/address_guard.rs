@@ -39,11 +39,16 @@ impl AddressGuard {
         AddressGuard { allowed, ports }
     }
 
+    /// True if a health check may contact this port at any address.
+    pub fn allows_port(&self, port: u16) -> bool {
+        port != 0 && self.ports.iter().any(|ports| ports.contains(&port))
+    }
+
     /// True if a health check may contact this address. Resolve host names first, and connect to exactly the address
     /// that was checked here.
     pub fn allows_address(&self, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
-        if port == 0 || !self.ports.iter().any(|ports| ports.contains(&port)) {
+        if !self.allows_port(port) {
             return false;
         }
         if self.allowed.iter().any(|network| network.contains(address)) {

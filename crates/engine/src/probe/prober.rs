@@ -57,6 +57,11 @@ impl Prober {
     /// # Cancel safety
     /// Dropping the future closes the connection; the check then has no result.
     pub(super) async fn check(&self, probe: &Probe) -> ProbeResult {
+        // A failed lookup would mark an instance as unhealthy that may not be checked at all.
+        if !self.guard.allows_port(probe.port) {
+            return ProbeResult::Forbidden;
+        }
+
         let (_, endpoint) = &probe.instance;
         let host = endpoint.ip.trim_start_matches('[').trim_end_matches(']');
         let address = match host.parse::<IpAddr>() {
@@ -205,6 +210,25 @@ mod tests {
             assert_eq!(parse_status(line.as_bytes()), status, "{line:?}");
         }
         assert_eq!(parse_status(b"HTTP/1.1 \xff"), None);
+    }
+
+    #[tokio::test]
+    async fn name_is_not_looked_up_for_a_forbidden_port() {
+        use domain::model::{Endpoint, NamespaceId, ServiceKey};
+
+        let prober = Prober::new(AddressGuard::new(Vec::new(), vec![443..=443]));
+        // Any lookup now ends as skipped.
+        prober.lookups.close();
+        let service = ServiceKey::new(&NamespaceId::new("public"), "DEFAULT_GROUP", "shop");
+        let probe = |port| Probe {
+            instance: (service.clone(), Endpoint::new("shop.invalid", port, "DEFAULT")),
+            port,
+            checker: Arc::new(Checker::Tcp),
+            number: 1,
+        };
+
+        assert_eq!(prober.check(&probe(443)).await, ProbeResult::Skipped);
+        assert_eq!(prober.check(&probe(80)).await, ProbeResult::Forbidden);
     }
 
     #[test]
