@@ -98,8 +98,8 @@ macro_rules! parameters {
 }
 pub(super) use parameters;
 
-/// What an `async` handler gets instead of a [`Call`]. It borrows nothing, because the request is dropped before the
-/// handler waits.
+/// The request context of an `async` handler, in place of a [`Call`]. It borrows nothing, because the request is dropped
+/// before the handler waits.
 pub(super) struct Context {
     /// The service layer.
     pub(super) services: Arc<Services>,

@@ -44,7 +44,7 @@ pub struct Services {
     pub proposals: Arc<proposals::Proposals>,
 }
 
-/// What the metrics page and the peer queries need from imports and the registry sync. These are in the crate
+/// The interface of imports and the registry sync for the metrics page and the peer queries. Both are in the crate
 /// `rnacos_sync`, which depends on this one, so [`Services`] cannot name their types.
 pub trait MigrationHooks: Any + Debug + Send + Sync {
     /// Adds the metrics of the registry sync.

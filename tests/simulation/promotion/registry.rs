@@ -368,7 +368,7 @@ impl Registry {
         summaries.into_iter().map(|summary| summary.name).collect()
     }
 
-    /// What a namespace stores about the versions of an MCP server or agent; empty for anything else.
+    /// The stored version state of an MCP server or agent in a namespace; empty for anything else.
     pub(super) async fn stored_versions(&self, namespace: &str, entry: Entry) -> SummaryVersions {
         let group = if entry.is_mcp_server() {
             "mcp-server-versions"

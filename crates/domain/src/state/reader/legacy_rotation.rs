@@ -1,6 +1,6 @@
 //! Proposed rotations in the format of feature level 5, which upgraded clusters and backups can still contain.
 //!
-//! Such a proposal names no rotation. It stores one publish for each config that used the secret when it was opened.
+//! Such a proposal has no rotation field. It stores one publish for each config that used the secret when it was opened.
 
 use super::{ReadError, Reader};
 use crate::config::Rotation;
