@@ -23,11 +23,11 @@ pub mod secrets;
 mod selection;
 pub mod undo;
 pub mod watch;
+mod write;
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use futures_util::FutureExt as _;
 
 pub use self::history::ConfigHistoryReader;
 pub use self::history_trim::HistoryTrimmer;
@@ -36,6 +36,7 @@ pub use self::listeners::ConfigListenerReports;
 use self::publish_request::to_request_error;
 pub use self::publish_request::{NewGrayVersion, PublishRequest, RawConfigName};
 pub use self::reading::{ChosenVersion, ConfigRead, ServedVersion, UnresolvedVersion};
+pub use self::write::ConfigWrite;
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::table_read_error;
@@ -44,16 +45,16 @@ use super::base::replicated_log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
-use super::release::{Release, Releases, ValidatedPublish};
+use super::release::{References, Release, Releases, ValidatedPublish};
 use domain::access::VisibilityFilter;
-use domain::config::gray_base::BaseUpdate;
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::provenance::ChangeSource;
 use domain::config::{
-    Authorship, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish, PublishPrecondition,
-    Query, Removal, VersionSelector,
+    Authorship, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish, Query, Removal,
+    VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
-use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
+use domain::model::{Attributes, ConfigKey, ConfigType, Page, PageRequest, reserved_names};
 use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -162,24 +163,16 @@ impl Configs {
     pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<ValidatedPublish> {
         let key = self.validated_key(&new)?;
         injected_bugs::inject_publish_bug(&mut new);
-        Ok(self.build_publication(key, new, caller))
-    }
 
-    fn build_publication(
-        &self,
-        key: ConfigKey,
-        new: PublishRequest<'_>,
-        caller: &Caller,
-    ) -> ValidatedPublish {
         let version = new.version_selector();
-        let references = new.references();
+        let expected = new.precondition();
         let PublishRequest {
             name: _,
             content,
             tag: _,
             beta_ips: _,
             gray: _,
-            cas_md5,
+            cas_md5: _,
             app_name,
             config_tags,
             description,
@@ -190,20 +183,14 @@ impl Configs {
             encrypted_data_key,
             source_user,
             message,
-            is_copy,
-            requires_secrets: _,
+            has_copied_attributes,
+            references,
             names_all_attributes,
         } = new;
-        let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
         let given = |text: Option<&str>| text.map(str::to_owned);
-        let content = match content.unwrap_or_default() {
-            Cow::Owned(text) => Bytes::from(text),
-            Cow::Borrowed(text) => Bytes::copy_from_slice(text.as_bytes()),
-        };
-        let author = source_user.filter(|user| !user.is_empty());
         let kind = self.published_type(&key, &version, kind.unwrap_or_default());
         // A copy must equal its source, which may have been stored with repeated tags.
-        let parse_tags = if is_copy {
+        let parse_tags = if has_copied_attributes {
             Attributes::parse_tags
         } else {
             Attributes::parse_distinct_tags
@@ -211,37 +198,80 @@ impl Configs {
         let keeps_description = description.is_none()
             && !names_all_attributes
             && self.state.has_feature(Feature::KeptDescriptions);
+        let authorship = self.authorship_with(
+            caller,
+            source_user.unwrap_or_default(),
+            message.unwrap_or_default(),
+        );
         let publish = Publish {
-            key,
-            secrets: Vec::new(),
-            md5: Md5::of(&content),
-            content,
             kind,
-            app_name: app_name.map(str::to_owned),
+            app_name: given(app_name),
             tags: config_tags.as_deref().map(parse_tags),
             description: given(description),
             keeps_description,
             purpose: given(purpose),
             effect: given(effect),
             schema: given(schema),
-            encrypted_data_key: owned(encrypted_data_key),
-            precondition: match cas_md5.map(str::trim) {
-                Some(text) if !text.is_empty() => cas_precondition(text),
-                _ => PublishPrecondition::None,
-            },
+            encrypted_data_key: given(encrypted_data_key).unwrap_or_default(),
             version,
-            gray_base: BaseUpdate::Keep,
-            imported_history: Vec::new(),
-            authorship: Authorship {
-                user: author.unwrap_or(caller.user()).to_owned(),
-                message: owned(message),
-                ..self.authorship(caller)
-            },
+            ..Publish::new(key, content.unwrap_or_default().into_owned(), authorship)
+        };
+        Ok(ValidatedPublish {
+            publish: Box::new(publish),
+            expected,
+            references,
+        })
+    }
+
+    /// Like [`Configs::prepare_publish`], for typed values. The attributes have the larger limits of a copy.
+    ///
+    /// # Errors
+    /// The write is invalid; nothing was done.
+    pub fn prepare_write(&self, write: ConfigWrite<'_>, caller: &Caller) -> Result<ValidatedPublish> {
+        // The key may come from a file or from another registry.
+        RawConfigName::from_key(write.key).key()?;
+        let gray = match &write.version {
+            VersionSelector::Stable => None,
+            VersionSelector::Gray { name, rule } => Some((&**name, rule.kind.as_str())),
+        };
+        self.check_names(write.key, gray)?;
+        self.check_content(&write.content)?;
+        check_copied_attributes(write.attributes)?;
+        check_length("src_user", Some(write.source_user), SHORT_FIELD_LENGTH_MAX)?;
+        check_length("message", Some(write.message), CHANGE_MESSAGE_LENGTH_MAX)?;
+        Ok(self.build_write(write, caller))
+    }
+
+    fn build_write(&self, write: ConfigWrite<'_>, caller: &Caller) -> ValidatedPublish {
+        let Attributes {
+            kind,
+            app_name,
+            tags,
+            description,
+            purpose,
+            effect,
+            schema,
+            encrypted_data_key,
+            secret_versions,
+        } = write.attributes;
+        let given = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
+        let authorship = self.authorship_with(caller, write.source_user, write.message);
+        let publish = Publish {
+            kind: *kind,
+            app_name: Some(app_name.to_string()),
+            tags: Some(tags.clone()),
+            description: given(description),
+            purpose: given(purpose),
+            effect: given(effect),
+            schema: given(schema),
+            encrypted_data_key: encrypted_data_key.to_string(),
+            version: write.version,
+            ..Publish::new(write.key.clone(), write.content.into_owned(), authorship)
         };
         ValidatedPublish {
             publish: Box::new(publish),
-            references,
-            is_copy: false,
+            expected: write.expected,
+            references: References::required_if(!secret_versions.is_empty()),
         }
     }
 
@@ -268,19 +298,23 @@ impl Configs {
             return Err(Error::missing_parameter("content"));
         };
         let key = name.key()?;
-        self.check_names(&key, new.gray)?;
-        validate::content(content).map_err(to_request_error)?;
-        if content.len() > self.settings.content_bytes_max {
-            return Err(to_request_error(ValidationError::ContentTooLong {
-                max: self.settings.content_bytes_max,
-            }));
-        }
+        self.check_names(&key, new.gray.map(|gray| (gray.name, gray.kind)))?;
+        self.check_content(content)?;
         new.tag.map_or(Ok(()), validate::tag).map_err(to_request_error)?;
         new.check_attributes()?;
         check_length("src_user", new.source_user, SHORT_FIELD_LENGTH_MAX)?;
         check_length("betaIps", new.beta_ips, SHORT_FIELD_LENGTH_MAX)?;
         check_length("message", new.message, CHANGE_MESSAGE_LENGTH_MAX)?;
         Ok(key)
+    }
+
+    fn check_content(&self, content: &str) -> Result<()> {
+        validate::content(content).map_err(to_request_error)?;
+        let max = self.settings.content_bytes_max;
+        if content.len() > max {
+            return Err(to_request_error(ValidationError::ContentTooLong { max }));
+        }
+        Ok(())
     }
 
     /// Creates a command that changes only the description or the tags of a config. The command fails if the config is
@@ -296,38 +330,33 @@ impl Configs {
         caller: &Caller,
     ) -> Result<ValidatedPublish> {
         let entry = &known.entry;
-        let content = entry.text();
-        let tags = tags.map(|list| Attributes::parse_distinct_tags(list).join(","));
-        let known =
-            PublishRequest::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
-        let new = PublishRequest {
-            cas_md5: Some(entry.md5_hex.as_str()),
-            description: description.or(known.description),
-            config_tags: tags.map(Cow::Owned).or(known.config_tags),
-            ..known
+        let mut attributes = Attributes::clone(&entry.attributes);
+        attributes.description = description.map(Box::from).or(attributes.description);
+        attributes.tags = tags.map_or(attributes.tags, Attributes::parse_distinct_tags);
+        let write = ConfigWrite {
+            expected: BatchStepPrecondition::Content(entry.md5),
+            ..ConfigWrite::new(&entry.key, entry.text(), &attributes)
         };
-        self.prepare_publish(new, caller)
+        self.prepare_write(write, caller)
     }
 
     /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
-    /// changed.
-    fn check_names(&self, key: &ConfigKey, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
+    /// changed. `gray` is the name of the gray version and the kind of its rule.
+    fn check_names(&self, key: &ConfigKey, gray: Option<(&str, &str)>) -> Result<()> {
         if let Err(rejection) = reserved_names::check(key)
             && self.state.get(key).is_none()
         {
             return Err(to_request_error(rejection));
         }
         // Allow spaces in the names of `label` gray versions, because consoles derive those names from the rules.
-        let may_have_blanks =
-            |gray: &NewGrayVersion<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
-        let gray = gray.filter(|gray| !may_have_blanks(gray));
-        let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray_name(gray.name));
-        match (gray, checked) {
-            (Some(gray), Err(rejection)) if self.state.gray_version(key, gray.name).is_none() => {
-                Err(to_request_error(rejection))
-            }
-            _ => Ok(()),
+        if let Some((name, kind)) = gray
+            && (kind != "label" || reserved_names::is_dot_segment(name))
+            && let Err(rejection) = reserved_names::check_gray_name(name)
+            && self.state.gray_version(key, name).is_none()
+        {
+            return Err(to_request_error(rejection));
         }
+        Ok(())
     }
 
     /// Validates the addresses or the tag in a gray rule that a user has entered.
@@ -354,20 +383,24 @@ impl Configs {
         }
     }
 
-    /// Publishes a config. Returns any warnings about its content.
+    /// Publishes a config for a client. Returns any warnings about its content.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn publish(&self, publication: ValidatedPublish, caller: &Caller) -> Result<Option<String>> {
-        let publish = &publication.publish;
-        let uses_secrets = |key| self.state.all_versions(key).uses_secrets();
-        let has_md5 = matches!(publish.precondition, PublishPrecondition::Md5(md5) if md5 != Md5([0; 16]));
-        let needs_hint = has_md5 && !publication.is_copy && uses_secrets(&publish.key);
-        let warnings = match self.releases.execute(caller, publication.into()).await {
-            Err(Error::CasMismatch) if needs_hint => return Err(Error::CasMismatchWithSecrets),
-            released => released?.warnings,
-        };
-        Ok((!warnings.is_empty()).then(|| warnings.join("; ")))
+    pub fn publish(
+        &self,
+        publication: ValidatedPublish,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<Option<String>>> {
+        let has_md5 = matches!(publication.expected, BatchStepPrecondition::Content(_));
+        let needs_hint = has_md5 && self.state.all_versions(&publication.publish.key).uses_secrets();
+        // An `async fn` would keep its arguments in the future of every publish.
+        let release = self.releases.execute(caller, publication.into());
+        release.map(move |released| match released {
+            Ok(result) => Ok((!result.warnings.is_empty()).then(|| result.warnings.join("; "))),
+            Err(Error::CasMismatch) if needs_hint => Err(Error::CasMismatchWithSecrets),
+            Err(error) => Err(error),
+        })
     }
 
     /// Removes a config or one of its gray versions. Succeeds if it does not exist. Returns any warnings.
@@ -461,11 +494,17 @@ impl Configs {
     }
 
     pub(super) fn authorship(&self, caller: &Caller) -> Authorship {
+        self.authorship_with(caller, "", "")
+    }
+
+    /// `user` replaces the name of the caller, unless it is empty.
+    fn authorship_with(&self, caller: &Caller, user: &str, message: &str) -> Authorship {
+        let user = if user.is_empty() { caller.user() } else { user };
         Authorship {
             now_ms: clock::wall_ms(),
-            user: caller.user().to_owned(),
+            user: user.to_owned(),
             ip: caller.ip.clone(),
-            message: String::new(),
+            message: message.to_owned(),
             history_max: self.settings.history_max,
             source: ChangeSource::Other,
         }
@@ -481,30 +520,17 @@ fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()
     }
 }
 
-/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
-/// sends `0` for this. It is mapped to an MD5 that matches no known content and is checked when the command is applied,
-/// so only one of two concurrent creations succeeds.
-fn cas_precondition(cas_md5: &str) -> PublishPrecondition {
-    PublishPrecondition::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn invalid_cas_md5_matches_no_content() {
-        let md5 = "0123456789abcdef0123456789ABCDEF";
-        assert_eq!(
-            cas_precondition(md5),
-            PublishPrecondition::Md5(Md5::from_hex(md5).expect("an md5"))
-        );
-        for other in ["0", "x", "null", &md5[1..]] {
-            assert_eq!(
-                cas_precondition(other),
-                PublishPrecondition::Md5(Md5([0; 16])),
-                "{other}"
-            );
-        }
-    }
+fn check_copied_attributes(attributes: &Attributes) -> Result<()> {
+    let tags = attributes.tag_list();
+    let texts = validate::Attributes {
+        config_tags: &tags,
+        description: attributes.description.as_deref().unwrap_or_default(),
+        purpose: attributes.purpose.as_deref().unwrap_or_default(),
+        effect: attributes.effect.as_deref().unwrap_or_default(),
+        kind: attributes.kind.as_str(),
+        schema: attributes.schema.as_deref().unwrap_or_default(),
+        app_name: &attributes.app_name,
+        encrypted_data_key: &attributes.encrypted_data_key,
+    };
+    validate::attributes(&texts, &validate::IMPORT_ATTRIBUTE_LIMITS).map_err(to_request_error)
 }

@@ -469,7 +469,7 @@ self.check_predecessors_approved(existing.clone()).await?;
                         .await?;
                 }
                 self.check_no_new_literal_reference(&publish).await?;
-                let syntax_result = self.syntax.check_syntax(&mut publish, false).await;
+                let syntax_result = self.syntax.check_syntax(&mut publish, true).await;
                 syntax_result.map_err(|error| match error {
                     Error::Invalid(reason) => Error::Invalid(format!(
                         "{}/{}: {reason}",

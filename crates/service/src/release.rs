@@ -5,7 +5,7 @@
 //! |---|---|
 //! | plan | a service turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
-//! | check | validates the size, the owner of the namespace, the references to secrets, and the syntax |
+//! | check | validates the size, the owner of the namespace, the references to secrets, and the syntax; see [`Origin`] |
 //! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //! | report | cancels the schedules of the proposals that the release has made outdated, and names them |
@@ -17,6 +17,7 @@ pub mod gray_base;
 mod gray_checks;
 mod inheritance;
 mod model;
+mod origin;
 mod push;
 mod rotation;
 mod secret_references;
@@ -26,9 +27,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 pub use self::edit_base::EditBase;
-pub(crate) use self::model::References;
+pub(crate) use self::model::NO_CONTENT_MD5;
 use self::model::ReleaseEntryKind;
-pub use self::model::{Release, ValidatedPublish};
+pub use self::model::{References, Release, ValidatedPublish};
+pub use self::origin::Origin;
 use super::access::unapproved_writes::describe_target;
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
@@ -188,7 +190,7 @@ impl Releases {
         if let Some((namespace, name)) = &release.subject {
             return self.check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), action);
         }
-        if release.is_rotation && caller.release_options.proposal.is_none() {
+        if !release.origin.checks().requires_config_permissions && caller.release_options.proposal.is_none() {
             return Ok(());
         }
         let mut keys = release.steps.iter().map(|step| step.key());
@@ -245,6 +247,7 @@ impl Releases {
             self.log
                 .check_namespace_writable(caller, &resource_write.key.namespace)?;
         }
+        let may_reject = release.origin.checks().rejects_syntax_errors;
         for step in &mut release.steps {
             // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
             // override the synced config forever.
@@ -255,7 +258,7 @@ impl Releases {
             let BatchStepOperation::Publish(publish) = &mut step.change else {
                 continue;
             };
-            let syntax_result = match self.syntax.check_syntax(publish, release.is_copy).await {
+            let syntax_result = match self.syntax.check_syntax(publish, may_reject).await {
                 Ok(None) if caller.release_options.is_dry_run && !caller.release_options.is_precheck => {
                     Box::pin(self.syntax.find_unchecked_error(publish)).await
                 }

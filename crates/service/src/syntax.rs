@@ -95,22 +95,25 @@ impl SyntaxChecker {
         self.documents.update::<Rules>(caller, namespace, change).await
     }
 
-    /// Checks content according to the rules of its namespace. `is_copy` means that applications elsewhere already use
-    /// this content.
+    /// Checks content according to the rules of its namespace. Unless `may_reject` is set, an error is only a warning.
     ///
     /// Returns a warning for the publisher, which may quote the content. Only the position of the error is added to the
     /// change message, because that message is sent to the audit log and webhooks.
     ///
     /// # Errors
     /// The content is rejected because of a syntax error, or the rules cannot be read. Nothing was done.
-    pub(super) async fn check_syntax(&self, publish: &mut Publish, is_copy: bool) -> Result<Option<String>> {
+    pub(super) async fn check_syntax(
+        &self,
+        publish: &mut Publish,
+        may_reject: bool,
+    ) -> Result<Option<String>> {
         let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
         let Some(warning) = find_syntax_error(format, masked_content(publish)).await? else {
             return Ok(None);
         };
-        if mode == Mode::Refuse && !is_copy && !self.is_previous_content(publish).await? {
+        if mode == Mode::Refuse && may_reject && !self.is_previous_content(publish).await? {
             return Err(Error::Invalid(warning));
         }
         let message = &mut publish.authorship.message;

@@ -260,7 +260,6 @@ async fn publish<'a>(
         name: config_name(&tenant, &group, &data_id),
         content: (!content.is_empty()).then_some(content),
         tag: more("tag"),
-        gray: None,
         beta_ips: more("betaIps"),
         cas_md5: cas_md5.as_deref(),
         app_name: more("appName"),
@@ -272,10 +271,7 @@ async fn publish<'a>(
         schema: more("schema"),
         encrypted_data_key: more("encryptedDataKey"),
         source_user: more("src_user"),
-        message: None,
-        is_copy: false,
-        requires_secrets: false,
-        names_all_attributes: false,
+        ..PublishRequest::default()
     };
     let services = call.services();
     let publication = services.configs.prepare_publish(new, &call.caller())?;

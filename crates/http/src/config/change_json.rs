@@ -13,7 +13,7 @@ use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
 use rnacos_service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
-use rnacos_service::release::{EditBase, Release};
+use rnacos_service::release::{EditBase, References, Release};
 
 /// One config change in an atomic batch, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
@@ -162,14 +162,16 @@ impl ChangeJson {
             kind: self.r#type.as_deref(),
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
-            is_copy: self.copy.unwrap_or(true),
-            requires_secrets: !self.secret_versions.is_empty(),
+            has_copied_attributes: self.copy.unwrap_or(true),
+            references: References::required_if(!self.secret_versions.is_empty()),
             ..PublishRequest::default()
         };
         if let Some(base) = &base {
             new = new.inherit_attributes(&base.attributes)?;
         }
-        release.publish(configs.prepare_publish(new, caller)?, expected);
+        let mut publication = configs.prepare_publish(new, caller)?;
+        publication.expected = expected;
+        release.publish(publication);
         release.expect_attributes_in_last_step(base.as_ref());
         Ok(())
     }

@@ -10,6 +10,7 @@ use crate::routes::Call;
 use domain::config::{LABEL_PRIORITY, label_expression};
 use engine::error::Result;
 use rnacos_service::config::{NewGrayVersion, PublishRequest};
+use rnacos_service::release::References;
 
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
@@ -44,8 +45,8 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         encrypted_data_key: params.get("encryptedDataKey"),
         source_user: params.first_present(&["src_user", "srcUser"]),
         message: params.first_present(&["message", "publishMessage", "changeMessage"]),
-        is_copy: params.get("copy") == Some("true"),
-        requires_secrets: params.get("requireSecrets") == Some("true"),
+        has_copied_attributes: params.get("copy") == Some("true"),
+        references: References::required_if(params.get("requireSecrets") == Some("true")),
         names_all_attributes: false,
     };
     let publication = call.services.configs.prepare_publish(new, &caller)?;

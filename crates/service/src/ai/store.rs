@@ -12,7 +12,7 @@ use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use crate::base::replicated_log::ReplicatedLog;
-use crate::config::{Configs, PublishRequest, RawConfigName};
+use crate::config::{ConfigWrite, Configs};
 use crate::naming::{ServiceName, ServiceRegistry};
 use crate::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
@@ -20,7 +20,10 @@ use domain::ai::mcp::{self, ServiceRef};
 use domain::ai::summary;
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{Entry, VersionSelector};
-use domain::model::{ConfigKey, NamespaceId, PageRequest, Reason, ServiceKey, validate};
+use domain::model::{
+    Attributes, ConfigKey, ConfigType, NamespaceId, PageRequest, Reason, ServiceKey, validate,
+};
+use domain::state::Feature;
 use engine::error::{AiRejection, Error, Result};
 
 /// Maximum number of attempts when a change conflicts with concurrent changes.
@@ -144,16 +147,20 @@ impl AiStore {
         document: AiConfigDocument<'_>,
         caller: &Caller,
     ) -> Result<()> {
-        let new = PublishRequest {
-            name: RawConfigName::from_key(&document.key),
-            content: Some(document.content.into()),
-            app_name: Some(document.name),
-            config_tags: Some(document.tags.into()),
-            kind: Some("json"),
-            is_copy: true,
-            ..PublishRequest::default()
+        let attributes = Attributes {
+            kind: ConfigType::Json,
+            app_name: document.name.into(),
+            tags: Attributes::parse_tags(&document.tags),
+            ..Attributes::default()
         };
-        release.publish(self.configs.prepare_publish(new, caller)?, document.expected);
+        let write = ConfigWrite {
+            expected: document.expected,
+            ..ConfigWrite::new(&document.key, document.content.into(), &attributes)
+        };
+        let mut publication = self.configs.prepare_write(write, caller)?;
+        // The description is not part of the document, so one that a user has entered stays.
+        publication.publish.keeps_description = self.configs.state.has_feature(Feature::KeptDescriptions);
+        release.publish(publication);
         Ok(())
     }
 

@@ -6,7 +6,7 @@ mod restore;
 
 use std::sync::Arc;
 
-use super::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use super::{ConfigWrite, Configs, NewGrayVersion, RawConfigName, check_length};
 use crate::base::caller::Caller;
 use crate::release::{EditBase, Release, config_display_name};
 use domain::access::{Action, Resource};
@@ -15,6 +15,7 @@ use domain::config::batch::{BatchStepPrecondition, StoredConfigVersions};
 use domain::config::gray_base::BaseUpdate;
 use domain::config::{GrayVersion, Removal, SelectedVersion};
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
+use domain::model::validate::IMPORT_ATTRIBUTE_LIMITS;
 use domain::model::{Attributes, ConfigKey, Md5};
 use domain::proposal::PublishedVersion;
 use domain::state::Feature;
@@ -216,18 +217,15 @@ impl StepPlanner<'_> {
             priority: selection.rule.priority,
         };
         configs.check_entered_gray_rule(key, gray)?;
-        let mut request = PublishRequest::with_attributes(
-            RawConfigName::from_key(key),
-            (&content).into(),
-            source_version.attributes(),
-        );
-        request.gray = Some(gray);
-        request.kind = step
-            .r#type
-            .as_deref()
-            .filter(|kind| !kind.is_empty())
-            .or(request.kind);
-        let mut publication = configs.prepare_publish(request, caller)?;
+        let write = ConfigWrite {
+            version: gray.version_selector(),
+            ..ConfigWrite::new(key, content.as_str().into(), source_version.attributes())
+        };
+        let mut publication = configs.prepare_write(write, caller)?;
+        if let Some(kind) = step.r#type.as_deref().filter(|kind| !kind.is_empty()) {
+            check_length("type", Some(kind), IMPORT_ATTRIBUTE_LIMITS.kind)?;
+            publication.publish.kind = configs.published_type(key, &publication.publish.version, kind);
+        }
         publication.publish.gray_base = match (&step.base_md5, running) {
             (Some(base), _) => BaseUpdate::Set(parse_md5(base)?),
             (None, None) => BaseUpdate::Set(source_version.md5()),
@@ -236,10 +234,8 @@ impl StepPlanner<'_> {
         let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
             BatchStepPrecondition::Content(gray.md5)
         });
-        release.publish(
-            publication,
-            configs.gray_expansion_precondition(key, gray, expected, caller)?,
-        );
+        publication.expected = configs.gray_expansion_precondition(key, gray, expected, caller)?;
+        release.publish(publication);
         // A start overwrites no attributes.
         if running.is_some() {
             release.expect_attributes_in_last_step(checked_base.as_ref());
@@ -279,15 +275,13 @@ impl StepPlanner<'_> {
                 .unwrap_or_default()
         };
         let content = lossy_text(&gray.content);
-        let request = PublishRequest::with_attributes(
-            RawConfigName::from_key(&self.key),
-            (&content).into(),
-            &attributes,
-        );
-        let expected = stable.map_or(BatchStepPrecondition::Absent, |stable| {
-            BatchStepPrecondition::Content(stable.md5)
-        });
-        release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
+        let write = ConfigWrite {
+            expected: stable.map_or(BatchStepPrecondition::Absent, |stable| {
+                BatchStepPrecondition::Content(stable.md5)
+            }),
+            ..ConfigWrite::new(&self.key, content.as_str().into(), &attributes)
+        };
+        release.publish(self.configs.prepare_write(write, self.caller)?);
         let replaced = PublishedVersion::from_stored_versions(&self.stored, "");
         release.expect_attributes_in_last_step(replaced.as_ref());
         release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));

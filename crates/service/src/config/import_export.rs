@@ -1,9 +1,8 @@
 //! Bulk export, import and cloning of configs.
 //!
 //! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
-//! release. A config that must not be overwritten is published on the condition that none exists
-//! (`PublishPrecondition::Md5` with an MD5 that no content has), so a config that a client publishes concurrently is
-//! never lost.
+//! release. A config that must not be overwritten is published on the condition that none exists, so a config that a
+//! client publishes concurrently is never lost.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
@@ -13,8 +12,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use super::Configs;
-use super::{PublishRequest, RawConfigName};
+use super::{ConfigWrite, Configs};
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::retry::retry_if_unwritten;
@@ -142,7 +140,7 @@ enum ItemOutcome {
     Written(Option<String>),
     Planned(&'static str, Option<String>),
     /// The config will be added to the proposal instead of being written.
-    Proposed(ValidatedPublish, BatchStepPrecondition),
+    Proposed(ValidatedPublish),
     Exists,
     Refused(Error),
 }
@@ -402,11 +400,11 @@ impl Configs {
                         .warned
                         .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
-                ItemOutcome::Proposed(publication, expected) => {
+                ItemOutcome::Proposed(publication) => {
                     result
                         .planned
                         .push(import_item(about, Some("propose".to_owned())));
-                    result.proposed.publish(publication, expected);
+                    result.proposed.publish(publication);
                 }
                 ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
                 ItemOutcome::Refused(error) if error.is_transient() => interruption = Some(error),
@@ -431,17 +429,17 @@ impl Configs {
         ((mut about, mut content), original): IncomingConfig,
         target: &ImportTarget,
     ) -> ItemOutcome {
-        let old = self.state.get(&target_key(&about, target));
+        let key = target_key(&about, target);
+        let old = self.state.get(&key);
         if let Some(old) = &old {
             about.keep_omitted_attributes(&old.attributes);
         }
         restore_agent_tag(&mut about, &content);
-        if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
+        let overwrites = target.policy == ImportConflictPolicy::Overwrite;
+        if target.excludes(&about) || !overwrites && old.is_some() {
             return ItemOutcome::Exists;
         }
-        if target.policy != ImportConflictPolicy::Overwrite
-            && self.differs_from_inherited(&target_key(&about, target), content.as_bytes())
-        {
+        if !overwrites && self.differs_from_inherited(&key, content.as_bytes()) {
             if target.policy == ImportConflictPolicy::Skip {
                 return ItemOutcome::Exists;
             }
@@ -451,17 +449,16 @@ impl Configs {
             ));
         }
 
-        let mut base_md5 = None;
+        let routing = &target.caller.release_options;
+        // The content of a clone depends on the version that it replaces.
+        let is_unconditional = overwrites && original.is_none() && routing.proposal.is_none();
         if let Some(original) = original {
             let confirmed = Arc::clone(&target.confirmed_keys);
-            let cloned = self.cloned_content(original, target_key(&about, target), old.clone(), confirmed);
-            let cloned = match cloned.await {
+            let cloned = self.cloned_content(original, key.clone(), old.clone(), confirmed);
+            content = match cloned.await {
                 Ok(cloned) => cloned,
                 Err(error) => return ItemOutcome::Refused(error),
             };
-            // The content depends on the version that it replaces.
-            base_md5 = Some(old.as_ref().map_or("0", |old| old.md5_hex.as_str()));
-            content = cloned;
         }
         let content =
             mcp::relocate_config_content(&about.group, &content, None, &target.namespace).unwrap_or(content);
@@ -472,35 +469,26 @@ impl Configs {
             }
             Some(_) => "overwrite",
         };
-        // No content has this MD5, so the config is only written if it does not exist.
-        let only_new = (target.policy != ImportConflictPolicy::Overwrite).then_some("0");
-        let name = RawConfigName {
-            namespace: Some(target.namespace.as_str()),
-            group: Some(&about.group),
-            data_id: Some(&about.data_id),
+        let write = ConfigWrite {
+            expected: match &old {
+                _ if is_unconditional => BatchStepPrecondition::Any,
+                Some(old) => BatchStepPrecondition::Content(old.md5),
+                None => BatchStepPrecondition::Absent,
+            },
+            source_user: &target.source_user,
+            ..ConfigWrite::new(&key, content.into(), &about.attributes)
         };
-        let new = PublishRequest {
-            cas_md5: only_new.or(base_md5),
-            source_user: Some(&target.source_user),
-            ..PublishRequest::with_attributes(name, content.into(), &about.attributes)
-        };
-        let publication = match self.prepare_publish(new, &target.caller) {
+        let publication = match self.prepare_write(write, &target.caller) {
             Ok(publication) => publication,
             Err(error) => return ItemOutcome::Refused(error),
         };
-        let routing = &target.caller.release_options;
         if routing.proposal.is_some() {
-            return ItemOutcome::Proposed(
-                publication,
-                old.as_ref().map_or(BatchStepPrecondition::Absent, |old| {
-                    BatchStepPrecondition::Content(old.md5)
-                }),
-            );
+            return ItemOutcome::Proposed(publication);
         }
         match retry_if_unwritten(|| self.publish(publication.clone(), &target.caller)).await {
             Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
             Ok(warning) => ItemOutcome::Written(warning),
-            Err(Error::CasMismatch) if only_new.is_some() => ItemOutcome::Exists,
+            Err(Error::CasMismatch) if !overwrites => ItemOutcome::Exists,
             Err(error) => ItemOutcome::Refused(error),
         }
     }

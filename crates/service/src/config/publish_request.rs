@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 
 use crate::base::injected_bugs;
-use crate::release::References;
+use crate::release::{NO_CONTENT_MD5, References};
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
 use domain::model::validate::{self, ValidationError};
-use domain::model::{Attributes, ConfigKey, NamespaceId};
+use domain::model::{Attributes, ConfigKey, Md5, NamespaceId};
 use engine::error::{Error, Result};
 
 /// The unvalidated namespace, group and Data ID of a config, as sent by a client.
@@ -60,7 +61,7 @@ impl<'a> RawConfigName<'a> {
     }
 }
 
-/// A publish request as sent by a client.
+/// A publish request as sent by a client. Only adapters create it; the server itself uses a `ConfigWrite`.
 #[derive(Clone, Debug, Default)]
 pub struct PublishRequest<'a> {
     /// Namespace, group and Data ID of the config.
@@ -98,50 +99,14 @@ pub struct PublishRequest<'a> {
     pub message: Option<&'a str>,
     /// Whether the attributes were copied from a config, in which case they may exceed the length limits for user
     /// input.
-    pub is_copy: bool,
-    /// Whether the content was copied from a config that uses secrets. Its references must then resolve, even in an
-    /// import or a rollback.
-    pub requires_secrets: bool,
-    /// Whether the attributes are exactly those that the version must get, as in a rollback.
+    pub has_copied_attributes: bool,
+    /// How references to secrets in the content are treated.
+    pub references: References,
+    /// Whether the attributes are exactly those that the version must get.
     pub names_all_attributes: bool,
 }
 
 impl<'a> PublishRequest<'a> {
-    /// Builds a publish request that sets exactly the given attributes.
-    pub fn with_attributes(
-        name: RawConfigName<'a>,
-        content: Cow<'a, str>,
-        attributes: &'a Attributes,
-    ) -> PublishRequest<'a> {
-        let Attributes {
-            kind,
-            app_name,
-            tags: _,
-            description,
-            purpose,
-            effect,
-            schema,
-            encrypted_data_key,
-            secret_versions,
-        } = attributes;
-        PublishRequest {
-            name,
-            content: Some(content),
-            app_name: Some(app_name),
-            config_tags: Some(attributes.tag_list().into()),
-            description: description.as_deref(),
-            purpose: purpose.as_deref(),
-            effect: effect.as_deref(),
-            kind: Some(kind.as_str()),
-            schema: schema.as_deref(),
-            encrypted_data_key: Some(encrypted_data_key),
-            is_copy: true,
-            names_all_attributes: true,
-            requires_secrets: !secret_versions.is_empty(),
-            ..PublishRequest::default()
-        }
-    }
-
     /// Takes the omitted attributes from the version that the request replaces. An empty value removes an attribute.
     ///
     /// # Errors
@@ -162,7 +127,7 @@ impl<'a> PublishRequest<'a> {
             kind: self.kind.or(Some(published.kind.as_str())),
             schema: inherit(self.schema, &published.schema),
             encrypted_data_key: self.encrypted_data_key.or(Some(&published.encrypted_data_key)),
-            is_copy: true,
+            has_copied_attributes: true,
             names_all_attributes: true,
             ..self
         })
@@ -179,7 +144,7 @@ impl<'a> PublishRequest<'a> {
             app_name: self.app_name.unwrap_or_default(),
             encrypted_data_key: self.encrypted_data_key.unwrap_or_default(),
         };
-        let limits = if self.is_copy {
+        let limits = if self.has_copied_attributes {
             &validate::IMPORT_ATTRIBUTE_LIMITS
         } else {
             &validate::PUBLISH_ATTRIBUTE_LIMITS
@@ -187,12 +152,13 @@ impl<'a> PublishRequest<'a> {
         validate::attributes(&attributes, limits).map_err(to_request_error)
     }
 
-    /// How references to secrets in the content are treated.
-    pub(super) fn references(&self) -> References {
-        if self.requires_secrets {
-            References::Required
-        } else {
-            References::Detect
+    /// A `casMd5` that cannot be the MD5 of a content means that the config must not exist; Dubbo sends `0` for this.
+    pub(super) fn precondition(&self) -> BatchStepPrecondition {
+        match self.cas_md5.map(str::trim) {
+            None | Some("") => BatchStepPrecondition::Any,
+            Some(text) => Md5::from_hex(text)
+                .filter(|md5| *md5 != NO_CONTENT_MD5)
+                .map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content),
         }
     }
 
@@ -224,7 +190,8 @@ pub struct NewGrayVersion<'a> {
 }
 
 impl NewGrayVersion<'_> {
-    pub(super) fn version_selector(&self) -> VersionSelector {
+    /// The name and the parsed rule.
+    pub fn version_selector(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {
             RuleKind::LabelTerms => self.version,
@@ -259,6 +226,23 @@ mod tests {
             namespace,
             group,
             data_id,
+        }
+    }
+
+    #[test]
+    fn invalid_cas_md5_requires_absent_config() {
+        let precondition = |cas_md5| {
+            let request = PublishRequest {
+                cas_md5: Some(cas_md5),
+                ..PublishRequest::default()
+            };
+            request.precondition()
+        };
+        let md5 = "0123456789abcdef0123456789ABCDEF";
+        let parsed = Md5::from_hex(md5).expect("an md5");
+        assert_eq!(precondition(md5), BatchStepPrecondition::Content(parsed));
+        for other in ["0", "x", "null", &md5[1..]] {
+            assert_eq!(precondition(other), BatchStepPrecondition::Absent, "{other}");
         }
     }
 

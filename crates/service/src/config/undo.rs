@@ -10,12 +10,11 @@ use std::sync::Arc;
 
 use self::rotations::RotatedSecrets;
 use self::series::{SearchEnd, latest_series};
-use super::{Configs, PublishRequest, RawConfigName};
+use super::{ConfigWrite, Configs};
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
-use crate::release::Release;
-use crate::release::ValidatedPublish;
 use crate::release::gray_base::recorded_base;
+use crate::release::{Origin, Release, ValidatedPublish};
 use domain::access::{Action, Resource};
 use domain::ai::config_ownership::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
@@ -111,7 +110,7 @@ impl Configs {
             .map_or_else(Release::default, |(namespace, name)| {
                 Release::for_mcp_server_or_agent(namespace, name)
             });
-        release.is_undo = true;
+        release.origin = Origin::Undo;
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
         let is_ai_config = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
@@ -466,13 +465,12 @@ impl Configs {
         )))
     }
 
-    /// Builds the publish request that restores the config version in a history row.
+    /// Builds the write that restores the version in a history row. It was valid once, so it is not validated again.
     pub(super) fn build_restore_publish(&self, caller: &Caller, row: &ConfigHistoryRow) -> ValidatedPublish {
-        let content = String::from_utf8_lossy(&row.content);
-        let request =
-            PublishRequest::with_attributes(RawConfigName::from_key(&row.key), content, &row.attributes);
-        let mut publication = self.build_publication(row.key.clone(), request, caller);
-        publication.publish.version = row.version.clone();
+        let write = ConfigWrite {
+            version: row.version.clone(),
+            ..ConfigWrite::new(&row.key, String::from_utf8_lossy(&row.content), &row.attributes)
+        };
         // The restored content uses the current secret values, because the old ones are usually revoked.
         let stored = self.state.all_versions(&row.key);
         let secrets = PinRequest::for_pins(&row.attributes.secret_versions, |name, _| {
@@ -482,7 +480,7 @@ impl Configs {
                 PinnedVersion::CurrentOrReleased
             }
         });
-        publication.with_secrets(secrets)
+        self.build_write(write, caller).with_secrets(secrets)
     }
 
     /// Adds a release step that restores the config version to its state before this change.
@@ -504,11 +502,12 @@ impl Configs {
             return Ok(UndoEffect::Remove);
         }
         let mut publication = self.build_restore_publish(caller, change);
+        publication.expected = expected;
         if change.version != VersionSelector::Stable {
             let base = recorded_base(&self.state, change).map_err(table_read_error)?;
             publication.publish.gray_base = BaseUpdate::Set(base);
         }
-        release.publish(publication, expected);
+        release.publish(publication);
         release.expect_attributes_in_last_step(current.as_ref());
         Ok(if current_md5.is_some() {
             UndoEffect::Change

@@ -7,9 +7,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::origin::GrayCheck;
 use super::{Release, ReleaseEntryKind, Releases, config_display_name};
 use crate::base::blocking::read_storage;
-use crate::base::caller::{Caller, Identity};
+use crate::base::caller::Caller;
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE, stable_md5};
 use domain::config::{GrayRule, GrayVersion, Publish, RuleKind, VersionSelector};
@@ -49,7 +50,7 @@ impl Releases {
     pub(super) fn involves_gray_versions(&self, release: &Release) -> bool {
         let involves_gray_version =
             |step: &BatchStep| step.gray_name().is_some() || !self.state.gray_versions(step.key()).is_empty();
-        !release.is_rotation && release.steps.iter().any(involves_gray_version)
+        release.origin.checks().gray != GrayCheck::Skip && release.steps.iter().any(involves_gray_version)
     }
 
     /// Checks that no gray publish or promotion in the release reverts a stable change, and adds the preconditions that
@@ -60,11 +61,11 @@ impl Releases {
         release: &mut Release,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
-        let is_imported_or_synced = release.is_copy || caller.identity == Identity::RegistrySync;
+        let check = release.origin.checks().gray;
         let is_proposal = caller.release_options.proposal.is_some();
         let is_single_change = matches!(release.entry_kind, ReleaseEntryKind::Single);
         // A proposal computes these warnings itself, in `Reader::proposal_warnings`.
-        if !is_imported_or_synced && !is_proposal {
+        if matches!(check, GrayCheck::Reject | GrayCheck::Warn) && !is_proposal {
             let changes: Vec<_> = release
                 .steps
                 .iter()
@@ -72,7 +73,7 @@ impl Releases {
                 .collect();
             warnings.extend(self.state.gray_override_warnings(&changes));
         }
-        if !is_imported_or_synced && !release.is_undo {
+        if check == GrayCheck::Reject {
             self.check_promotions(&mut release.steps).await?;
         }
 
@@ -93,9 +94,9 @@ impl Releases {
                 running: stored.grays.by_name(name).cloned(),
                 stable: new_stable.unwrap_or_else(|| stored.stable_md5()),
             };
-            if release.is_undo {
+            if check == GrayCheck::Warn {
                 warnings.extend(undo_warnings(&gray));
-            } else if !is_imported_or_synced {
+            } else if check == GrayCheck::Reject {
                 // Nacos tools cannot set the base of a gray version, so they get a warning instead of an error.
                 let is_nacos_route = is_single_change && rule.kind != RuleKind::Percent;
                 self.check_requested_base(caller, &gray).await?;

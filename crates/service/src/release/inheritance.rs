@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Release, Releases, config_display_name};
-use crate::base::caller::{Caller, Identity};
+use crate::base::caller::Caller;
 use crate::peer_queries::SecretListenerPermissionQuery;
 use domain::config::batch::{BatchStep, BatchStepOperation};
 use domain::model::ConfigKey;
@@ -21,7 +21,7 @@ impl Releases {
         release: &Release,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
-        if caller.release_options.is_forced || caller.identity == Identity::RegistrySync {
+        if caller.release_options.is_forced {
             return Ok(());
         }
         for step in &release.steps {
@@ -42,9 +42,9 @@ impl Releases {
         Ok(())
     }
 
-    /// The warnings about overrides and shared configs. Imports, the sync and rotations get none.
+    /// The warnings about overrides and shared configs.
     pub(super) fn inheritance_warnings(&self, caller: &Caller, release: &Release) -> Vec<String> {
-        if release.is_copy || release.is_rotation || caller.identity == Identity::RegistrySync {
+        if !release.origin.checks().warns_about_inheritance {
             return Vec::new();
         }
         let mut warnings = Vec::new();

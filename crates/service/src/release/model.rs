@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::origin::Origin;
 use crate::base::release_options::ReleaseOptions;
 use domain::ai::prompts_and_skills::AiResourceWrite;
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
@@ -17,29 +18,41 @@ use engine::error::{Error, Result};
 /// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
 const PART_BYTES_MAX: usize = 8 << 20;
 
-/// A validated publish request.
+/// An MD5 that no content has. A single publish that expects it can only create its version.
+pub(crate) const NO_CONTENT_MD5: Md5 = Md5([0; 16]);
+
+/// A validated write of a config version.
 #[derive(Clone, Debug)]
 pub struct ValidatedPublish {
-    /// The content and attributes to publish.
+    /// The content and attributes to publish. Its own precondition is not set.
     pub publish: Box<Publish>,
-    /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
-    /// for a syntax error.
-    pub(crate) is_copy: bool,
+    /// The version that the publish may replace. If the publish is a release by itself, `Content` also accepts a missing
+    /// version, as in Nacos.
+    pub expected: BatchStepPrecondition,
     pub(crate) references: References,
 }
 
 /// How the references to secrets in published content are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum References {
+pub enum References {
     /// Secret references must resolve, unless applications have already got this content with them as literal text.
     #[default]
     Detect,
-    /// Like `Detect`, for imported content that no registry is known to have served.
-    FromFile,
     /// The content was copied from a config that uses secrets, so its secret references must resolve.
     Required,
     /// [`Publish::secrets`] is already final, as in an undo or a password rotation.
     Planned,
+}
+
+impl References {
+    /// `Required` for a copy of a config that uses secrets, and otherwise `Detect`.
+    pub fn required_if(uses_secrets: bool) -> References {
+        if uses_secrets {
+            References::Required
+        } else {
+            References::Detect
+        }
+    }
 }
 
 impl ValidatedPublish {
@@ -55,20 +68,6 @@ impl ValidatedPublish {
         self.references = References::Planned;
         self
     }
-
-    /// Marks the content as imported from a registry or backup, so that a syntax error does not reject it.
-    pub fn mark_as_imported(mut self) -> ValidatedPublish {
-        self.is_copy = true;
-        self
-    }
-
-    /// Like [`ValidatedPublish::mark_as_imported`], but references to secrets are checked as in any other publish.
-    pub fn mark_as_imported_from_file(mut self) -> ValidatedPublish {
-        if self.references == References::Detect {
-            self.references = References::FromFile;
-        }
-        self.mark_as_imported()
-    }
 }
 
 /// A set of config or AI registry changes that are applied atomically. The default is empty.
@@ -76,19 +75,13 @@ impl ValidatedPublish {
 pub struct Release {
     pub(super) steps: Vec<BatchStep>,
     pub(super) entry_kind: ReleaseEntryKind,
-    /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
-    pub(super) is_copy: bool,
+    pub(crate) origin: Origin,
     /// The MCP server, agent, prompt or skill that the release changes. Permissions are checked for this entry instead
     /// of its underlying configs.
     pub(super) subject: Option<(NamespaceId, String)>,
     /// How each step treats its secret references, by index in `steps`. Steps without an entry use
     /// [`References::Detect`].
     pub(super) references: BTreeMap<usize, References>,
-    /// Whether the release only pins a new version of a secret. It then requires write permission for the secret
-    /// instead of for the configs.
-    pub(super) is_rotation: bool,
-    /// Whether the release restores config versions from the history. A gray version gets its former rule and base.
-    pub(crate) is_undo: bool,
 }
 
 /// The kind of log entry that a release becomes.
@@ -106,27 +99,21 @@ pub(super) enum ReleaseEntryKind {
 }
 
 impl From<ValidatedPublish> for Release {
-    fn from(
-        ValidatedPublish {
-            publish,
-            is_copy,
-            references,
-        }: ValidatedPublish,
-    ) -> Release {
-        Release {
-            is_copy,
-            references: (references != References::Detect)
-                .then_some((0, references))
-                .into_iter()
-                .collect(),
-            ..Release::from_single_change(BatchStepOperation::Publish(publish))
+    fn from(publication: ValidatedPublish) -> Release {
+        let mut release = Release::from_single_change(
+            BatchStepOperation::Publish(publication.publish),
+            publication.expected,
+        );
+        if publication.references != References::Detect {
+            release.references.insert(0, publication.references);
         }
+        release
     }
 }
 
 impl From<Removal> for Release {
     fn from(removal: Removal) -> Release {
-        Release::from_single_change(BatchStepOperation::Remove(removal))
+        Release::from_single_change(BatchStepOperation::Remove(removal), BatchStepPrecondition::Any)
     }
 }
 
@@ -157,11 +144,11 @@ impl Release {
         Ok(())
     }
 
-    fn from_single_change(change: BatchStepOperation) -> Release {
+    fn from_single_change(change: BatchStepOperation, expected: BatchStepPrecondition) -> Release {
         Release {
             steps: vec![BatchStep {
                 change,
-                expected: BatchStepPrecondition::Any,
+                expected,
                 expected_stable: None,
                 expected_attributes: None,
             }],
@@ -182,12 +169,9 @@ impl Release {
         }
     }
 
-    /// Starts a release of contents that applications already use, so that syntax errors do not reject them.
-    pub(crate) fn of_configs_in_use() -> Release {
-        Release {
-            is_copy: true,
-            ..Release::default()
-        }
+    /// Sets the origin, which is otherwise [`Origin::Client`].
+    pub fn with_origin(self, origin: Origin) -> Release {
+        Release { origin, ..self }
     }
 
     /// Starts a release of the configs that make up an MCP server or an agent.
@@ -198,17 +182,16 @@ impl Release {
         }
     }
 
-    /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
-    pub fn publish(&mut self, publication: ValidatedPublish, expected: BatchStepPrecondition) {
+    /// Adds a config publish to the release.
+    pub fn publish(&mut self, publication: ValidatedPublish) {
         if publication.references != References::Detect {
             self.references.insert(self.steps.len(), publication.references);
         }
         let publish = Publish {
-            precondition: PublishPrecondition::None,
             imported_history: Vec::new(),
             ..*publication.publish
         };
-        self.steps.push(BatchStep::publish(publish, expected));
+        self.steps.push(BatchStep::publish(publish, publication.expected));
     }
 
     /// Adds a config removal to the release. It is not an error if there is nothing to remove, unless
@@ -260,10 +243,8 @@ impl Release {
             {
                 part_bytes = step_bytes;
                 parts.push(Release {
-                    is_copy: self.is_copy,
+                    origin: self.origin,
                     subject: self.subject.clone(),
-                    is_rotation: self.is_rotation,
-                    is_undo: self.is_undo,
                     ..Release::default()
                 });
             }
@@ -279,21 +260,11 @@ impl Release {
         parts
     }
 
-    /// Converts the release into the form that a proposal can store: the `casMd5` of a single publish becomes
-    /// a step precondition.
+    /// Converts the release into the form that a proposal can store.
     pub(super) fn prepare_for_proposal(&mut self) {
         for step in &mut self.steps {
-            let BatchStepOperation::Publish(publish) = &mut step.change else {
-                continue;
-            };
-            publish.imported_history.clear();
-            if let PublishPrecondition::Md5(md5) =
-                std::mem::replace(&mut publish.precondition, PublishPrecondition::None)
-            {
-                step.expected = match md5 {
-                    md5 if md5 == Md5([0; 16]) => BatchStepPrecondition::Absent,
-                    md5 => BatchStepPrecondition::Content(md5),
-                };
+            if let BatchStepOperation::Publish(publish) = &mut step.change {
+                publish.imported_history.clear();
             }
         }
         if !matches!(self.entry_kind, ReleaseEntryKind::Resource(_)) {
@@ -306,9 +277,16 @@ impl Release {
         match self.entry_kind {
             ReleaseEntryKind::Resource(resource_write) => Command::Resource(resource_write),
             ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
-            ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
-                Some(BatchStepOperation::Publish(publish)) => Command::ConfigPut(publish),
-                Some(BatchStepOperation::Remove(removal)) => Command::ConfigRemove(removal),
+            ReleaseEntryKind::Single => match self.steps.pop().map(|step| (step.change, step.expected)) {
+                Some((BatchStepOperation::Publish(mut publish), expected)) => {
+                    publish.precondition = match expected {
+                        BatchStepPrecondition::Any => PublishPrecondition::None,
+                        BatchStepPrecondition::Absent => PublishPrecondition::Md5(NO_CONTENT_MD5),
+                        BatchStepPrecondition::Content(md5) => PublishPrecondition::Md5(md5),
+                    };
+                    Command::ConfigPut(publish)
+                }
+                Some((BatchStepOperation::Remove(removal), _)) => Command::ConfigRemove(removal),
                 None => Command::ConfigBatch(Vec::new()),
             },
             ReleaseEntryKind::RemoveByIds(ids) => {

@@ -1,7 +1,7 @@
 //! Releases a version of a secret to all configs that use it.
 
 use super::{
-    References, RejectionContext, Release, ReleaseResult, Releases, attach_reason, to_proposal_edit,
+    Origin, References, RejectionContext, Release, ReleaseResult, Releases, attach_reason, to_proposal_edit,
 };
 use crate::access::secret_permissions::SecretAccess;
 use crate::base::caller::Caller;
@@ -122,7 +122,7 @@ impl Releases {
             let release = Release {
                 steps,
                 references,
-                is_rotation: true,
+                origin: Origin::Rotation,
                 ..Release::default()
             };
             match Box::pin(self.execute_parts(caller, release.into_parts_for(options))).await {

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use memchr::memmem;
 
+use super::origin::Checks;
 use super::{References, Release, Releases, config_display_name};
 use crate::access::secret_permissions::SecretAccess;
 use crate::base::blocking::read_storage;
-use crate::base::caller::{Caller, Identity};
+use crate::base::caller::Caller;
 use crate::peer_queries::SecretListenerPermissionQuery;
 use crate::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
@@ -72,36 +73,33 @@ impl Releases {
         Box::pin(async move {
             // Catch up first: a stale node could miss a new secret, and reject a reference to it.
             self.log.catch_up().await?;
+            let checks = release.origin.checks();
             for (position, step) in release.steps.iter_mut().enumerate() {
                 let BatchStepOperation::Publish(publish) = &mut step.change else {
                     continue;
                 };
                 let stored = self.state.all_versions(&publish.key);
                 let mut references = release.references.get(&position).copied().unwrap_or_default();
-                // The sync copies what another registry has already accepted.
-                let sources = match caller.identity {
-                    Identity::RegistrySync => Vec::new(),
-                    _ => self.sources_with_secrets(&publish.key),
-                };
-                // A first override is a copy of the inherited config, so its references must not become literal text.
-                if references == References::Detect && stored.stable.is_none() && !sources.is_empty() {
-                    references = References::Required;
-                }
                 if references == References::Planned {
-                    self.check_pin_requests(caller, publish, &publish.secrets, &stored)
+                    self.check_pin_requests(caller, publish, &publish.secrets, &stored, checks)
                         .await?;
-                } else if reference::is_in(&publish.content) {
-                    let literal = self
-                        .literal_use(publish, &stored, references, release.is_copy)
-                        .await?;
-                    publish.secrets = self
-                        .resolve_references(caller, publish, &stored, literal, warnings)
-                        .await?;
+                } else {
+                    let sources = self.sources_with_secrets(&publish.key);
+                    // A first override is a copy of the inherited config, so its references must not become literal text.
+                    if checks.resolves_first_override && stored.stable.is_none() && !sources.is_empty() {
+                        references = References::Required;
+                    }
+                    if reference::is_in(&publish.content) {
+                        let literal = self.literal_use(publish, &stored, references, checks).await?;
+                        publish.secrets = self
+                            .resolve_references(caller, publish, &stored, literal, checks, warnings)
+                            .await?;
+                    }
+                    if !publish.is_encrypted_by_client() {
+                        self.check_no_secret_value_in_content(caller, publish, &stored, &sources)?;
+                    }
                 }
-                if references != References::Planned && !publish.is_encrypted_by_client() {
-                    self.check_no_secret_value_in_content(caller, publish, &stored, &sources)?;
-                }
-                if caller.identity != Identity::RegistrySync && !release.is_rotation {
+                if checks.checks_changed_references {
                     warnings.extend(removed_references_warning(publish, &stored));
                     warnings.extend(self.check_new_references(caller, publish, &stored).await?);
                 }
@@ -121,7 +119,7 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
         references: References,
-        is_imported: bool,
+        checks: Checks,
     ) -> Result<LiteralUse> {
         if references == References::Required {
             return Ok(LiteralUse::Never);
@@ -136,7 +134,7 @@ impl Releases {
                 LiteralUse::CurrentWithOtherAttributes
             });
         }
-        if is_imported && references != References::FromFile && !stored.uses_secrets() {
+        if checks.trusts_literal_references && !stored.uses_secrets() {
             return Ok(LiteralUse::Earlier);
         }
         // A push is no rollback, even if its file has an earlier content.
@@ -156,6 +154,7 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
         literal: LiteralUse,
+        checks: Checks,
         warnings: &mut Vec<String>,
     ) -> Result<Vec<PinRequest>> {
         let may_stay_literal = match literal {
@@ -165,7 +164,7 @@ impl Releases {
             LiteralUse::Never => false,
         };
         let config = config_display_name(&publish.key);
-        match self.request_pins(caller, publish, stored).await {
+        match self.request_pins(caller, publish, stored, checks).await {
             Err(reason) if may_stay_literal => {
                 warnings.push(format!(
                     "{config}: references to secrets stay literal text: {reason}"
@@ -192,6 +191,7 @@ impl Releases {
         caller: &Caller,
         publish: &Publish,
         stored: &StoredConfigVersions,
+        checks: Checks,
     ) -> Result<Vec<PinRequest>> {
         if publish.is_encrypted_by_client() {
             return Err(Error::Invalid(
@@ -209,7 +209,7 @@ impl Releases {
             },
         };
         let requests: Vec<_> = names.into_iter().map(request).collect();
-        self.check_pin_requests(caller, publish, &requests, stored)
+        self.check_pin_requests(caller, publish, &requests, stored, checks)
             .await?;
         Ok(requests)
     }
@@ -249,6 +249,7 @@ impl Releases {
         publish: &Publish,
         requests: &[PinRequest],
         stored: &StoredConfigVersions,
+        checks: Checks,
     ) -> Result<()> {
         if requests.is_empty() {
             return Ok(());
@@ -283,7 +284,7 @@ impl Releases {
                     secret_id.name
                 )));
             }
-            if caller.identity != Identity::RegistrySync {
+            if checks.requires_encryption_key {
                 self.resolver
                     .check_any_member_has_key(&secret_id, request.version.number())
                     .await?;

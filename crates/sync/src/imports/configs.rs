@@ -7,17 +7,15 @@ use migration::item::{
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::follow::SyncDependencies;
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, PageRequest};
 use domain::state::IMPORTED_HISTORY_MAX;
 use engine::error::Result;
 use rnacos_service::base::blocking::read_storage;
-use rnacos_service::config::{NewGrayVersion, PublishRequest, RawConfigName};
-use rnacos_service::release::ValidatedPublish;
-
-/// A `casMd5` value that matches no content, so the config is written only if it does not exist.
-const CREATE_ONLY_MD5: &str = "0";
+use rnacos_service::config::{ConfigWrite, NewGrayVersion, RawConfigName};
+use rnacos_service::release::{Origin, Release, ValidatedPublish};
 
 /// Number of recent history rows of a config that are searched for its last beta publish.
 const SCANNED_CHANGES_MAX: usize = 100;
@@ -103,17 +101,17 @@ impl SyncDependencies {
             ));
         }
         let history = std::mem::take(&mut it.history);
-        let new = PublishRequest {
-            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
-            message: Some(&options.message),
-            ..PublishRequest::with_attributes(raw_name(&it.name), it.content.as_str().into(), &wanted)
+        let write = ConfigWrite {
+            expected: precondition(outcome),
+            message: &options.message,
+            ..ConfigWrite::new(&key, it.content.as_str().into(), &wanted)
         };
-        let publication = self.configs.prepare_publish(new, &options.caller)?;
+        let publication = self.configs.prepare_write(write, &options.caller)?;
         let earlier = history
             .into_iter()
             .map(|change| to_imported_change(change, &it.name.name));
-        let publication = mark_origin(publication.with_history(earlier.collect()), options);
-        notes.extend(self.configs.publish(publication, &options.caller).await?);
+        let publication = publication.with_history(earlier.collect());
+        notes.extend(self.publish_imported(publication, options).await?);
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
 
@@ -149,26 +147,26 @@ impl SyncDependencies {
             ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
-        let new = PublishRequest {
-            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
-            message: Some(&options.message),
-            gray: Some(NewGrayVersion {
-                name: &it.gray_name,
-                kind: &it.rule.kind,
-                version: &it.rule.version,
-                expression: &it.rule.expression,
-                priority: it.rule.priority,
-            }),
-            ..PublishRequest::with_attributes(raw_name(&config.name), config.content.as_str().into(), &wanted)
+        let gray = NewGrayVersion {
+            name: &it.gray_name,
+            kind: &it.rule.kind,
+            version: &it.rule.version,
+            expression: &it.rule.expression,
+            priority: it.rule.priority,
         };
-        let mut publication = mark_origin(self.configs.prepare_publish(new, &options.caller)?, options);
+        let write = ConfigWrite {
+            version: gray.version_selector(),
+            expected: precondition(outcome),
+            message: &options.message,
+            ..ConfigWrite::new(&key, config.content.as_str().into(), &wanted)
+        };
+        let mut publication = self.configs.prepare_write(write, &options.caller)?;
         // No source records which stable version the content was derived from, so it may be missing a hotfix.
         let has_unknown_base = has_new_content && self.configs.state.get(&key).is_some();
         if has_unknown_base {
             publication.publish.gray_base = BaseUpdate::Set(UNKNOWN_BASE);
         }
-        let warning = self.configs.publish(publication, &options.caller).await?;
-        let mut notes = Vec::from_iter(warning);
+        let mut notes = self.publish_imported(publication, options).await?;
         if has_unknown_base {
             notes.push(
                 "the base of this gray version is unknown: merge it with the stable version before you promote it"
@@ -177,14 +175,27 @@ impl SyncDependencies {
         }
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
+
+    /// Returns the warnings of the release.
+    async fn publish_imported(
+        &self,
+        write: ValidatedPublish,
+        options: &ImportOptions,
+    ) -> Result<Vec<String>> {
+        let origin = match options.registry {
+            Some(_) => Origin::RegistryImport,
+            None => Origin::FileImport,
+        };
+        let release = Release::from(write).with_origin(origin);
+        let result = self.configs.releases.execute(&options.caller, release).await?;
+        Ok(result.warnings)
+    }
 }
 
-/// Only a registry shows that applications already get a content as it is. A file may have been written by hand.
-fn mark_origin(publication: ValidatedPublish, options: &ImportOptions) -> ValidatedPublish {
-    if options.registry.is_some() {
-        publication.mark_as_imported()
-    } else {
-        publication.mark_as_imported_from_file()
+fn precondition(outcome: Outcome) -> BatchStepPrecondition {
+    match outcome {
+        Outcome::Created => BatchStepPrecondition::Absent,
+        _ => BatchStepPrecondition::Any,
     }
 }
 

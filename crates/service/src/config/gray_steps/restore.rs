@@ -3,7 +3,7 @@
 use super::{StepPlanner, lossy_text};
 use crate::base::blocking::read_storage;
 use crate::release::gray_base::{history_rows, recorded_base};
-use crate::release::{Release, config_display_name};
+use crate::release::{Origin, Release, config_display_name};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{ConfigHistoryRow, HistoryId, Operation, VersionSelector};
@@ -52,11 +52,11 @@ impl StepPlanner<'_> {
 
         let mut publication = self.configs.build_restore_publish(self.caller, &row);
         publication.publish.gray_base = BaseUpdate::Set(base);
-        let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
+        publication.expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
             BatchStepPrecondition::Content(gray.md5)
         });
-        release.publish(publication, expected);
-        release.is_undo = true;
+        release.publish(publication);
+        release.origin = Origin::Undo;
         Ok(GrayStepPlan {
             action: GrayAction::Restore,
             gray_name: name.to_string(),

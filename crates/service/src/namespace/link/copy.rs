@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
-use crate::config::{PublishRequest, RawConfigName};
+use crate::config::ConfigWrite;
 use crate::namespace::settings::SettingsChange;
-use crate::release::{Release, config_display_name};
+use crate::release::{Origin, Release, config_display_name};
 use crate::service_layer::Services;
 use domain::api::links::{LinkChange, SourceChanges};
 use domain::config::Query;
@@ -82,21 +82,20 @@ impl Services {
         let state = &self.namespaces.state;
         let inherited = state.inherited_configs(&state.namespace_links(), &Query::all(id.clone()));
         let mut copy = PlannedCopy {
-            release: Release::of_configs_in_use(),
+            release: Release::default().with_origin(Origin::EndOfLink),
             count: inherited.len(),
             warnings: Vec::new(),
         };
         for (key, entry) in &inherited {
             let uses_secrets = !entry.attributes.secret_versions.is_empty();
-            let content = entry.text();
             let message = format!("copied from namespace {}", entry.key.public_namespace());
-            let request = PublishRequest {
-                message: Some(&message),
-                requires_secrets: uses_secrets,
-                ..PublishRequest::with_attributes(RawConfigName::from_key(key), content, &entry.attributes)
+            let write = ConfigWrite {
+                expected: BatchStepPrecondition::Absent,
+                message: &message,
+                ..ConfigWrite::new(key, entry.text(), &entry.attributes)
             };
 
-            let mut publish = self.configs.prepare_publish(request, caller)?;
+            let mut publish = self.configs.prepare_write(write, caller)?;
             if uses_secrets {
                 copy.warnings.push(format!(
                     "{}: the copy uses the secrets of {id}, so applications get their values, and need read permission \
@@ -106,7 +105,7 @@ impl Services {
             } else {
                 publish = publish.with_secrets(Vec::new());
             }
-            copy.release.publish(publish, BatchStepPrecondition::Absent);
+            copy.release.publish(publish);
         }
         Ok(copy)
     }

@@ -41,14 +41,11 @@ impl SyncWorker {
             && !has_same_attributes(&remote.attributes, &local)
         {
             let published = async {
-                let publication = self
+                let release = self
                     .prepare_publish(client, key, remote.content, &remote.attributes, Some(local.md5))
                     .await?;
-                Ok(self
-                    .dependencies
-                    .configs
-                    .publish(publication, &Caller::registry_sync())
-                    .await?)
+                let caller = Caller::registry_sync();
+                Ok(self.dependencies.execute_release(&caller, release).await?)
             };
             if let Err(error) = isolate_item_failure(published.await)? {
                 tracing::warn!(config = crate::follow::key_format::config_path(key), %error, "failed to sync config attributes");

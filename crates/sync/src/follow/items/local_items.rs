@@ -1,7 +1,5 @@
 //! Reads and writes synced items in this cluster.
 
-use std::borrow::Cow;
-
 use super::bases::guarded_caller;
 use crate::follow::error::Result;
 use crate::follow::loops::worker::{SyncDependencies, SyncWorker};
@@ -19,9 +17,9 @@ use engine::error::Error;
 use migration::item::{Config, GrayVersionItem, Instance, Item, Namespace, ReportedAttributes, Rule};
 use migration::sync::{Comparison, Snapshot, item_name};
 use rnacos_service::base::caller::Caller;
-use rnacos_service::config::{NewGrayVersion, PublishRequest, RawConfigName};
+use rnacos_service::config::ConfigWrite;
 use rnacos_service::naming::copy_target::CopyTarget;
-use rnacos_service::release::{Release, ValidatedPublish};
+use rnacos_service::release::{Origin, Release, ReleaseResult};
 
 impl SyncDependencies {
     /// Reads the local version of an item. Returns `None` if it does not exist, and always for mirrors and service
@@ -122,42 +120,38 @@ impl SyncDependencies {
         let configs = &self.configs;
         let attributes = config.attributes.to_stored_attributes(key.data_id());
         let message = format!("{CONFLICT_MESSAGE_PREFIX}{address}");
-        let request = PublishRequest {
-            message: Some(&message),
-            gray: Some(NewGrayVersion {
-                name: CONFLICT_GRAY_NAME,
-                kind: "beta",
-                version: "",
-                expression: "nobody",
-                priority: 0,
-            }),
-            ..PublishRequest::with_attributes(
-                RawConfigName::from_key(&key),
-                Cow::Owned(config.content),
-                &attributes,
-            )
+        let version = unmatched_gray_version(CONFLICT_GRAY_NAME);
+        let write = ConfigWrite {
+            version: version.clone(),
+            message: &message,
+            ..ConfigWrite::new(&key, config.content.into(), &attributes)
         };
-        configs
-            .publish(
-                configs
-                    .prepare_publish(request, &caller)?
-                    .mark_as_imported()
-                    .with_secrets(Vec::new()),
-                &caller,
-            )
-            .await?;
-        configs
-            .remove(key, gray_version_selector(CONFLICT_GRAY_NAME), &caller)
-            .await
-            .map(drop)
+        let publication = configs.prepare_write(write, &caller)?.with_secrets(Vec::new());
+        self.execute_release(&caller, publication.into()).await?;
+        let removal = configs.removal_step(key, &version, &caller);
+        self.execute_release(&caller, removal.into()).await.map(drop)
+    }
+
+    /// Executes config changes of the sync.
+    pub(in crate::follow) fn execute_release(
+        &self,
+        caller: &Caller,
+        release: Release,
+    ) -> impl Future<Output = engine::error::Result<ReleaseResult>> {
+        self.configs
+            .releases
+            .execute(caller, release.with_origin(Origin::Sync))
     }
 }
 
-/// Selects a gray version to remove. The rule is a placeholder, because removal uses only the name.
-fn gray_version_selector(name: &str) -> VersionSelector {
+/// A gray version that matches no client. It also selects a gray version to remove, because removal uses only the name.
+fn unmatched_gray_version(name: &str) -> VersionSelector {
     VersionSelector::Gray {
         name: name.into(),
-        rule: GrayRule::beta("nobody"),
+        rule: GrayRule {
+            priority: 0,
+            ..GrayRule::beta("nobody")
+        },
     }
 }
 
@@ -212,10 +206,13 @@ impl SyncWorker {
         let namespaces = &self.dependencies.namespaces;
         let result = match (key, new_version) {
             (SyncKey::Config(key), Some(Item::Config(config))) => {
-                let publication = self
+                let release = self
                     .prepare_publish(client, &key, config.content, &config.attributes, md5)
                     .await?;
-                configs.publish(publication, &caller).await.map(drop)
+                self.dependencies
+                    .execute_release(&caller, release)
+                    .await
+                    .map(drop)
             }
             (SyncKey::Config(key), _) => {
                 let mut release = Release::default();
@@ -223,12 +220,18 @@ impl SyncWorker {
                     configs.removal_step(key, &VersionSelector::Stable, &caller),
                     BatchStepPrecondition::Any,
                 );
-                configs.releases.execute(&caller, release).await.map(drop)
+                self.dependencies
+                    .execute_release(&caller, release)
+                    .await
+                    .map(drop)
             }
-            (SyncKey::Gray(key, name), None) => configs
-                .remove(key, gray_version_selector(&name), &caller)
-                .await
-                .map(drop),
+            (SyncKey::Gray(key, name), None) => {
+                let removal = configs.removal_step(key, &unmatched_gray_version(&name), &caller);
+                self.dependencies
+                    .execute_release(&caller, removal.into())
+                    .await
+                    .map(drop)
+            }
             (SyncKey::Persistent(service, endpoint), Some(Item::Instance(instance))) => {
                 registry
                     .register_persistent(service, endpoint, instance.settings(), instance.healthy, &caller)
@@ -254,6 +257,7 @@ impl SyncWorker {
     }
 
     /// Prepares the publish of a remote config, on the condition that the local content has the MD5 `expected_md5`.
+    /// With `None`, the config must not exist.
     pub(in crate::follow) async fn prepare_publish(
         &self,
         client: &mut Client,
@@ -261,24 +265,19 @@ impl SyncWorker {
         content: String,
         attributes: &Attributes,
         expected_md5: Option<Md5>,
-    ) -> Result<ValidatedPublish> {
+    ) -> Result<Release> {
         let secrets = self
             .copy_pinned_secrets(client, key, &attributes.secret_versions)
             .await?;
         let attributes = attributes.to_stored_attributes(key.data_id());
-        // The MD5 `0` matches no content, so it makes the publish fail if the config already exists.
-        let expected = expected_md5.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
         let message = format!("{SYNCED_CONFIG_MESSAGE_PREFIX}{}", self.task.redacted_url());
-        let request = PublishRequest {
-            cas_md5: Some(&expected),
-            message: Some(&message),
-            ..PublishRequest::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
+        let write = ConfigWrite {
+            expected: expected_md5.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content),
+            message: &message,
+            ..ConfigWrite::new(key, content.into(), &attributes)
         };
-        Ok(self
-            .dependencies
-            .configs
-            .prepare_publish(request, &Caller::registry_sync())?
-            .mark_as_imported()
-            .with_secrets(secrets))
+        let configs = &self.dependencies.configs;
+        let publication = configs.prepare_write(write, &Caller::registry_sync())?;
+        Ok(publication.with_secrets(secrets).into())
     }
 }
