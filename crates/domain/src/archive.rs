@@ -23,6 +23,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use manifest::Manifest;
 pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_manifest};
 
+use crate::model::text::reject_nul;
 use crate::model::{Attributes, ConfigType, NamespaceId, OptionalAttribute};
 
 /// The end of the [`ArchiveError::Manifest`] for an export that has matched no configs.
@@ -366,7 +367,7 @@ impl Archive {
     /// A config with its content. `position` is an index into [`Archive::configs`].
     ///
     /// # Errors
-    /// The content is corrupt, larger than `bytes_max`, or not UTF-8.
+    /// The content is corrupt, larger than `bytes_max` or not UTF-8, or has a NUL character.
     pub fn read_config(
         &mut self,
         position: usize,
@@ -375,6 +376,7 @@ impl Archive {
         let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
         let content = read_entry(&mut self.source, *place, bytes_max as u64)?;
         let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
+        reject_nul(&content).map_err(|error| error.to_string())?;
         Ok((about.clone(), content))
     }
 }

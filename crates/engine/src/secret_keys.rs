@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use crate::tls::Reloadable;
-use domain::model::text::{InvalidText, reject_binary};
+use domain::model::text::{InvalidText, reject_nul};
 use domain::secret::{AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, SecretId};
 
 /// Size of an encryption key, in bytes.
@@ -106,7 +106,7 @@ impl KeyRing {
         }
         // Invalid bytes are harmless in a comment, and make any other line invalid.
         let text = Zeroizing::new(UTF_8.decode(file).0.into_owned());
-        reject_binary(&text)?;
+        reject_nul(&text)?;
 
         let lines = (1..).zip(text.lines().map(str::trim_ascii));
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));

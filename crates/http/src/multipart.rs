@@ -13,7 +13,7 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use multer::{Field as Part, Multipart};
 
 use super::form::{FormError, PARAMETERS_MAX};
-use domain::model::text::decode_text;
+use domain::model::text::{decode_text, reject_nul};
 
 /// Name of the multipart part that contains a config archive. It is not a parameter and may be binary.
 const FILE_PART_NAME: &str = "file";
@@ -155,7 +155,8 @@ fn decode_value<'a>(value: &'a [u8], charset: Option<&str>, is_file: bool) -> Op
     let encoding = charset.map_or(Some(UTF_8), |label| Encoding::for_label(label.as_bytes()))?;
     if encoding != UTF_8 {
         let (text, _, is_malformed) = encoding.decode(value);
-        return (!is_malformed).then_some(text);
+        let is_invalid = is_malformed || (is_file && reject_nul(&text).is_err());
+        return (!is_invalid).then_some(text);
     }
     if is_file {
         decode_text(value).ok()

@@ -10,7 +10,6 @@ use domain::ai::mcp::relocate_config_content;
 use domain::application_data::held_dubbo_configs;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
-use domain::model::text::reject_binary;
 
 use crate::item::{Config, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
@@ -60,10 +59,9 @@ pub fn read_archive(
             continue;
         }
         let read = archive.read_config(position, CONTENT_BYTES_MAX);
-        let read = read.and_then(|(mut about, content)| {
-            reject_binary(&content).map_err(|error| error.to_string())?;
+        let read = read.map(|(mut about, content)| {
             restore_agent_tag(&mut about, &content);
-            Ok((about, content))
+            (about, content)
         });
         if let Ok((about, _)) = &read
             && is_cipher_data_id(&about.data_id)

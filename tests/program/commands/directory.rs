@@ -195,6 +195,18 @@ fn common_encodings_and_line_endings_are_accepted() {
     assert!(
         run_expecting_failure(dir, &["config", "push", "tree", "--yes"]).contains("gbk.yaml: invalid UTF-8")
     );
+
+    // `>>` in Windows PowerShell 5 appends UTF-16.
+    write_file(
+        dir,
+        "tree/g/mixed.yaml",
+        "connect-timeout: 5000\nb\0:\0 \x002\0\n\0",
+    );
+    let reported = run_expecting_failure(dir, &["config", "push", "tree", "--yes"]);
+    assert!(
+        reported.contains("mixed.yaml: NUL character in line 2"),
+        "{reported}"
+    );
     node.stop();
 }
 

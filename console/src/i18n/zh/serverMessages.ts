@@ -591,8 +591,8 @@ export const server: Record<string, string> = {
   'line {}: {}': '第 {1} 行：{2}',
   'the file is not valid UTF-16; save it as UTF-8': '文件不是有效的 UTF-16，请另存为 UTF-8',
   'the file is compressed; extract the dump first': '文件已压缩，请先解压',
-  'the file is binary, or UTF-16 without a byte order mark; save it as UTF-8':
-    '该文件是二进制文件，或不带字节顺序标记（BOM）的 UTF-16，请另存为 UTF-8',
+  'NUL character in line {}, as in a binary file or in UTF-16 without a byte order mark; remove it, or save the file as UTF-8':
+    '第 {1} 行含有 NUL 字符，常见于二进制文件或不带字节顺序标记（BOM）的 UTF-16：请删除该字符，或将文件另存为 UTF-8',
   'invalid DELIMITER': 'DELIMITER 无效',
   'the file ends inside this statement; it is incomplete, or lacks the final `;`':
     '文件在这条语句中间结束：文件不完整，或缺少结尾的 `;`',

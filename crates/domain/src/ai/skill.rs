@@ -17,7 +17,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use super::version::Version;
 use super::{JsonObject, string_field};
 use crate::archive::paths;
-use crate::model::text::decode_text;
+use crate::model::text::{decode_text, first_nul_line};
 
 /// Maximum size of a zip file, in bytes.
 pub const ZIP_BYTES_MAX: usize = 10 << 20;
@@ -87,7 +87,7 @@ pub enum InvalidSkill {
     /// Two directories in an upload contain skills with the same name.
     #[error("two directories contain a skill named {0}: rename one of them")]
     DuplicateName(String),
-    /// `SKILL.md` contains invalid UTF-8 at the given line number.
+    /// `SKILL.md` contains invalid UTF-8 or a NUL character at the given line number.
     #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
     /// `SKILL.md` has no front matter.
@@ -263,6 +263,23 @@ pub fn format_paths(paths: impl IntoIterator<Item = String>) -> String {
     }
 }
 
+/// The files of the only skill in `files`, with paths relative to its directory.
+fn files_of_only_skill(mut files: Files) -> Result<Files, InvalidSkill> {
+    let dirs = skill_directories(&files);
+    match dirs.as_slice() {
+        [] => Err(InvalidSkill::MissingSkillMd),
+        [dir] => Ok(take_files_in_directory(&mut files, dir)),
+        _ => Err(InvalidSkill::MultipleSkills(format_paths(dirs))),
+    }
+}
+
+fn skill_md_content(files: &Files) -> Result<&[u8], InvalidSkill> {
+    let main = files
+        .get(SKILL_MD_FILE_NAME)
+        .ok_or(InvalidSkill::MissingSkillMd)?;
+    Ok(&main.content)
+}
+
 /// Removes the files of a directory from `files` and returns them.
 fn take_files_in_directory(files: &mut Files, dir: &str) -> Files {
     let inside = files.extract_if(.., |path, _| path.starts_with(dir));
@@ -303,19 +320,18 @@ impl Skill {
     ///
     /// # Errors
     /// See [`InvalidSkill`].
-    pub fn from_files(mut files: Files) -> Result<Skill, InvalidSkill> {
-        let dirs = skill_directories(&files);
-        let files = match dirs.as_slice() {
-            [] => return Err(InvalidSkill::MissingSkillMd),
-            [dir] => take_files_in_directory(&mut files, dir),
-            _ => return Err(InvalidSkill::MultipleSkills(format_paths(dirs))),
-        };
-        let fields = front_matter::read(
-            &files
-                .get(SKILL_MD_FILE_NAME)
-                .ok_or(InvalidSkill::MissingSkillMd)?
-                .content,
-        )?;
+    pub fn from_files(files: Files) -> Result<Skill, InvalidSkill> {
+        let files = files_of_only_skill(files)?;
+        let main = String::from_utf8_lossy(skill_md_content(&files)?);
+        if let Some(line) = first_nul_line(&main) {
+            return Err(InvalidSkill::Encoding(line));
+        }
+        Skill::parse(files)
+    }
+
+    /// Reads a skill whose `SKILL.md` is at the top of these files.
+    fn parse(files: Files) -> Result<Skill, InvalidSkill> {
+        let fields = front_matter::read(skill_md_content(&files)?)?;
         let field = |name| fields.get(name).ok_or(InvalidSkill::Missing(name));
         let name = field("name")?;
         check_name(&name.text).map_err(|bad| InvalidSkill::NameAt(name.line, Box::new(bad)))?;
@@ -345,12 +361,12 @@ impl Skill {
         (skills, failed)
     }
 
-    /// Reads a skill from its stored zip file.
+    /// Reads a skill from its stored zip file. NUL characters are accepted, because stored versions must stay readable.
     ///
     /// # Errors
     /// See [`InvalidSkill`].
     pub fn from_zip(packed: &[u8]) -> Result<Skill, InvalidSkill> {
-        Skill::from_files(unpack(packed)?)
+        Skill::parse(files_of_only_skill(unpack(packed)?)?)
     }
 
     /// Whether both skills have the same file contents, ignoring the declared version.

@@ -365,6 +365,14 @@ fn corruption_and_zip_bombs_are_reported() {
 }
 
 #[test]
+fn content_with_nul_character_is_rejected() {
+    let configs = [(config_descriptor("g", "a"), "timeout: 5000\nb\0")];
+    let mut archive = open(write_archive(ManifestFormat::V2, &configs)).expect("an archive");
+    let reported = archive.read_config(0, 1 << 20).unwrap_err();
+    assert!(reported.starts_with("NUL character in line 2,"), "{reported}");
+}
+
+#[test]
 fn manifest_in_unsupported_encoding_is_rejected() {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let entries: [(&str, &[u8]); 2] = [

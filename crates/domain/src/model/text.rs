@@ -15,18 +15,24 @@ pub enum InvalidText {
         /// Line number, starting at 1.
         line: usize,
     },
-    /// The bytes are valid UTF-8 only by accident.
-    #[error("the file is binary, or UTF-16 without a byte order mark; save it as UTF-8")]
-    Binary,
+    /// The file has a NUL character.
+    #[error(
+        "NUL character in line {line}, as in a binary file or in UTF-16 without a byte order mark; remove it, or save \
+         the file as UTF-8"
+    )]
+    Nul {
+        /// Line number, starting at 1.
+        line: usize,
+    },
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark. The mark is removed.
 ///
 /// # Errors
-/// The file has another encoding, or is corrupt.
+/// The file has another encoding, is corrupt, or has a NUL character.
 pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
     let (text, encoding, is_malformed) = UTF_8.decode(bytes);
-    reject_binary(&text)?;
+    reject_nul(&text)?;
     if is_malformed {
         return Err(InvalidText::Malformed {
             encoding: encoding.name(),
@@ -36,17 +42,22 @@ pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
     Ok(text)
 }
 
-/// Rejects UTF-16 that was decoded as UTF-8. In most alphabets, each second byte of it is a control character. A config
-/// may contain a few of them.
+/// Rejects text with a NUL character. UTF-16 can be valid UTF-8 by accident, but each of its line breaks then has a NUL.
+/// One is enough, because only a part of the file may be UTF-16: `>>` in Windows PowerShell 5 appends it to any file.
 ///
 /// # Errors
-/// The string is not text.
-pub fn reject_binary(text: &str) -> Result<(), InvalidText> {
-    let control_bytes = text.bytes().filter(|byte| *byte < b'\t');
-    if text.contains('\0') && control_bytes.count() > text.len() / 4 {
-        return Err(InvalidText::Binary);
+/// The text has a NUL character.
+pub fn reject_nul(text: &str) -> Result<(), InvalidText> {
+    match first_nul_line(text) {
+        Some(line) => Err(InvalidText::Nul { line }),
+        None => Ok(()),
     }
-    Ok(())
+}
+
+/// The number of the first line that has a NUL character.
+pub(crate) fn first_nul_line(text: &str) -> Option<usize> {
+    let (before, _) = text.split_once('\0')?;
+    Some(before.matches('\n').count() + 1)
 }
 
 /// The number of the first line in which a decoder replaced invalid bytes.
@@ -76,7 +87,7 @@ mod tests {
 
     #[test]
     fn common_encodings_yield_the_same_text() {
-        let text = "名: é\r\nseparator: \0\r\n";
+        let text = "名: é\r\nseparator: \u{1}\r\n";
         let marked = format!("\u{feff}{text}");
         for file in [
             text.as_bytes(),
@@ -94,11 +105,18 @@ mod tests {
             for unit_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
                 assert_eq!(
                     decode_text(&utf16(text, unit_bytes)),
-                    Err(InvalidText::Binary),
+                    Err(InvalidText::Nul { line: 1 }),
                     "{text}"
                 );
             }
         }
+    }
+
+    #[test]
+    fn line_appended_in_utf16_is_rejected_in_a_file_of_any_length() {
+        let mut file = "a: 1\n".repeat(100).into_bytes();
+        file.extend(utf16("b: 2\r\n", u16::to_le_bytes));
+        assert_eq!(decode_text(&file), Err(InvalidText::Nul { line: 101 }));
     }
 
     #[test]

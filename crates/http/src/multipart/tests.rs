@@ -128,6 +128,21 @@ fn file_is_decoded_like_any_text_file() {
     );
 }
 
+#[test]
+fn file_with_nul_character_is_rejected_in_any_charset() {
+    for charset in ["utf-8", "gbk"] {
+        let body = format!(
+            "--b\r\nContent-Disposition: form-data; name=content; filename=a\r\n\
+             Content-Type: text/plain; charset={charset}\r\n\r\ntimeout=5000\nb\0\r\n--b--"
+        );
+        assert_eq!(
+            parse_fields("multipart/form-data; boundary=b", body.as_bytes()),
+            Err(FormError::Charset("content".to_owned())),
+            "{charset}"
+        );
+    }
+}
+
 #[tokio::test]
 async fn file_is_extracted_for_any_chunking() {
     let head = b"--xyz\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\nSKIP\r\n--xyz\r\n\

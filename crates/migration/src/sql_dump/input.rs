@@ -80,7 +80,9 @@ fn check_is_text(head: &[u8]) -> Parsed<()> {
         [0x1f, 0x8b, ..] | [b'P', b'K', 3, 4, ..] => {
             Err(Fault::file("the file is compressed; extract the dump first"))
         }
-        [0, ..] | [_, 0, ..] | [_, _, 0, 0, ..] => Err(Fault::file(&InvalidText::Binary.to_string())),
+        [0, ..] | [_, 0, ..] | [_, _, 0, 0, ..] => {
+            Err(Fault::file(&InvalidText::Nul { line: 1 }.to_string()))
+        }
         _ => Ok(()),
     }
 }

@@ -10,7 +10,7 @@ use encoding_rs::UTF_8;
 use saphyr_parser::{Event, Parser};
 
 use super::InvalidSkill;
-use crate::model::text::{decode_text, first_malformed_line, reject_binary};
+use crate::model::text::{decode_text, first_malformed_line};
 
 /// The fields that the registry reads. A dot denotes a nested field.
 const KNOWN_FIELDS: [&str; 4] = ["name", "description", "version", "metadata.version"];
@@ -30,7 +30,6 @@ pub(super) type Fields = BTreeMap<&'static str, Field>;
 pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     // Agents receive the file unchanged, so UTF-16 is not converted.
     let (main, is_malformed) = UTF_8.decode_with_bom_removal(main);
-    reject_binary(&main).map_err(|_cause| InvalidSkill::Encoding(1))?;
     if is_malformed {
         return Err(InvalidSkill::Encoding(first_malformed_line(&main)));
     }

@@ -63,6 +63,15 @@ fn skill_from_markdown(main: impl Into<Vec<u8>>) -> Result<Skill, InvalidSkill> 
 }
 
 #[test]
+fn nul_character_is_rejected_in_an_upload_but_not_in_a_stored_skill() {
+    let main = "---\nname: a\ndescription: b\n---\nc\0\n\0";
+    assert_eq!(skill_from_markdown(main).err(), Some(InvalidSkill::Encoding(5)));
+
+    let stored = build_zip(&[(SKILL_MD_FILE_NAME, main.as_bytes())]);
+    assert_eq!(Skill::from_zip(&stored).expect("a skill").name, "a");
+}
+
+#[test]
 fn every_upload_entry_is_imported_or_reported() {
     let other = SAMPLE_SKILL_MD.replace("pdf-forms", "xlsx");
     let files = unpack(&build_zip(&[
