@@ -91,8 +91,11 @@ pub fn start() -> StartupAction {
             Err(reason) => StartupAction::Exit(report_failure(reason)),
         },
         Action::PrintSettings => {
-            let printed = Ok(Output::text(loaded.printed + "\n"));
-            StartupAction::Exit(print_result(printed, Exit::Failed, Exit::Failed, false))
+            let mut output = Output::text(loaded.printed + "\n");
+            if let Some(refusal) = loaded.settings.cluster.start_refusal {
+                output = output.with_failure(&Failure::Failed(refusal));
+            }
+            StartupAction::Exit(print_result(Ok(output), Exit::Failed, Exit::Failed, false))
         }
         Action::Run(command) => StartupAction::Exit(run(
             command,

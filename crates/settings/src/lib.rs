@@ -454,12 +454,6 @@ fn load(
     for warning in warnings.iter().chain(&settings.persistent_warnings) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }
-    printed.extend(
-        reasons
-            .iter()
-            .flat_map(|it| it.lines())
-            .map(|line| format!("# error: {line}\n")),
-    );
     sources.finish()?;
     Ok(LoadedSettings {
         settings,

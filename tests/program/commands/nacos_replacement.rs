@@ -8,7 +8,9 @@ use tempfile::TempDir;
 use super::auth_server::TestServer;
 use crate::imported_administrators::can_log_in;
 use support::ports;
-use support::process::{Node, operator_command, rnacos_command, run_and_capture_output, run_with_stdin};
+use support::process::{
+    Node, operator_command, rnacos_command, run_and_capture_output, run_with_stdin, write_file,
+};
 
 const DUMP: &str = "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'dumped');\n";
 
@@ -158,4 +160,29 @@ fn commands_work_with_the_files_of_a_project() {
         printed.contains("# starts a comment") && !printed.contains("did you mean"),
         "{printed}"
     );
+}
+
+#[test]
+fn print_settings_fails_with_the_error_of_the_server() {
+    let home = TempDir::new().unwrap();
+    let print_settings = |properties: &str| {
+        write_file(home.path(), "conf/application.properties", properties);
+        let mut command = rnacos_command(home.path());
+        command.env("BASE_DIR", home.path()).envs([
+            ("RNACOS_NACOS_COMPAT", "true"),
+            ("RNACOS_REQUIRE_VOLUME", "false"),
+            ("NACOS_AUTH_ENABLE", "false"),
+        ]);
+        run_and_capture_output(command.arg("--print-settings"))
+    };
+
+    let accepted = print_settings("server.port=8849\n");
+    assert!(accepted.status.success(), "{accepted:?}");
+
+    let refused = print_settings("server.port=8849\nlogs=C:\\users\n");
+    let error = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+    assert!(error.starts_with("rnacos: cannot read "), "{error}");
+    assert!(error.contains("application.properties"), "{error}");
+    assert!(String::from_utf8_lossy(&refused.stdout).contains("RNACOS_NACOS_COMPAT=true"));
 }
