@@ -10,7 +10,7 @@
 
 pub mod environment_keys;
 pub mod outline;
-mod properties;
+pub mod properties;
 pub mod reference_position;
 mod toml;
 mod xml;

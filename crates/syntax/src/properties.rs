@@ -1,10 +1,68 @@
 //! Properties files, as `java.util.Properties` reads them. The only possible error is `\u` without four hexadecimal
 //! digits, in a key or a value.
 
-use super::PositionedError;
+use std::collections::BTreeMap;
+
+use super::outline::properties::unescape;
+use super::{Format, PositionedError, SyntaxError};
 
 /// Number of digits after `\u`.
 const UNICODE_ESCAPE_DIGITS: u8 = 4;
+
+const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+
+/// Reads the keys and their values. A repeated key has its last value.
+///
+/// # Errors
+/// The first syntax error. It does not quote the text, which may have passwords.
+pub fn read(text: &str) -> Result<BTreeMap<String, String>, SyntaxError> {
+    super::check(Format::Properties, text)?;
+
+    let mut properties = BTreeMap::new();
+    for line in logical_lines(text) {
+        let (key, value) = split_key_and_value(&line);
+        properties.insert(unescape(key), unescape(value));
+    }
+    Ok(properties)
+}
+
+/// Joins continued lines, and drops comments and blank lines.
+fn logical_lines(text: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut current = String::new();
+    for line in text.replace("\r\n", "\n").split(['\n', '\r']) {
+        let line = line.trim_start_matches(BLANKS);
+        if current.is_empty() && line.starts_with(['#', '!']) {
+            continue;
+        }
+
+        current.push_str(line);
+        let backslashes = line.len() - line.trim_end_matches('\\').len();
+        if backslashes.is_multiple_of(2) {
+            lines.push(std::mem::take(&mut current));
+        } else {
+            current.pop();
+        }
+    }
+    lines.push(current);
+    lines.retain(|line| !line.is_empty());
+    lines
+}
+
+fn split_key_and_value(line: &str) -> (&str, &str) {
+    let mut is_escaped = false;
+    let key_end = line.find(|character: char| {
+        let is_separator = matches!(character, '=' | ':') || BLANKS.contains(&character);
+        let ends_key = is_separator && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        ends_key
+    });
+    let (key, rest) = line.split_at(key_end.unwrap_or(line.len()));
+
+    let rest = rest.trim_start_matches(BLANKS);
+    let value = rest.strip_prefix(['=', ':']).unwrap_or(rest);
+    (key, value.trim_start_matches(BLANKS))
+}
 
 const fn is_line_end(byte: u8) -> bool {
     matches!(byte, b'\n' | b'\r')
@@ -64,4 +122,27 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         }
     }
     escape.map_or(Ok(()), |(begin, _)| Err(malformed(begin)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The expected values are those of `java.util.Properties`.
+    #[test]
+    fn keys_and_values_are_read_as_in_java() {
+        for (text, key, value) in [
+            ("a=\\ud83d\\ude00", "a", "\u{1f600}"),
+            ("a=C:\\\\\n# C:\\users\n", "a", "C:\\"),
+            ("a=b\\ \n! C:\\users\n", "a", "b "),
+            ("# comment\\\r a : b \r", "a", "b "),
+            ("a=b\\\r\n  #c", "a", "b#c"),
+            ("a=\\u00\\\n  41\\", "a", "A"),
+            ("a\\=\\ b\\\\ = =c\\t", "a= b\\", "=c\t"),
+            ("a 1\n\na\n", "a", ""),
+        ] {
+            let expected = BTreeMap::from([(key.to_owned(), value.to_owned())]);
+            assert_eq!(read(text), Ok(expected), "{text:?}");
+        }
+    }
 }

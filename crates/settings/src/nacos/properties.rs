@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use encoding_rs::{UTF_8, WINDOWS_1252};
-use java_properties::PropertiesIter;
+use encoding_rs::WINDOWS_1252;
 
 use crate::Sources;
 use crate::env_file::NUL_CHARACTERS_MESSAGE;
@@ -198,38 +197,20 @@ impl Properties {
 
 /// Parses a properties file. Without a byte order mark, each byte is one character, as in Java.
 fn parse_file(bytes: &[u8]) -> io::Result<BTreeMap<String, String>> {
-    let (text, encoding, _) = WINDOWS_1252.decode(bytes);
+    let (text, encoding, is_malformed) = WINDOWS_1252.decode(bytes);
     if text.contains('\0') {
         return Err(io::Error::other(NUL_CHARACTERS_MESSAGE));
     }
-    let text = without_comments(&text);
-    if text.contains(char::REPLACEMENT_CHARACTER) {
+    let pairs = syntax::properties::read(&text).map_err(|error| io::Error::other(error.to_string()))?;
+
+    // Invalid bytes are harmless in a comment.
+    let mut names_and_values = pairs.keys().chain(pairs.values());
+    if is_malformed && names_and_values.any(|text| text.contains(char::REPLACEMENT_CHARACTER)) {
         let name = encoding.name();
         let message = format!("the file has the byte order mark of {name}, but is not valid {name}");
         return Err(io::Error::other(message));
     }
-
-    let mut pairs = BTreeMap::new();
-    let parsed = PropertiesIter::new_with_encoding(text.as_bytes(), UTF_8).read_into(|name, value| {
-        pairs.insert(name, value);
-    });
-    // The library's message may quote a password.
-    parsed
-        .map_err(|error| io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1))))?;
     Ok(pairs)
-}
-
-/// Blanks comment lines. Unlike Java, the library decodes escapes in them, and fails on `# C:\users`.
-fn without_comments(text: &str) -> String {
-    let mut is_continued = false;
-    // As in Java, a CR alone also ends a line.
-    let lines = text.lines().flat_map(|line| line.split('\r')).map(|line| {
-        let trimmed = line.trim_ascii();
-        let is_comment = !is_continued && trimmed.starts_with(['#', '!']);
-        is_continued = !is_comment && trimmed.ends_with('\\');
-        if is_comment { "" } else { line }
-    });
-    lines.flat_map(|line| [line, "\n"]).collect()
 }
 
 fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
@@ -261,6 +242,8 @@ mod tests {
         for saved in [
             b"# \xb6\xcb\na=\xe9\n".to_vec(),
             b"# C:\\users\ra=\\u00e9\r".to_vec(),
+            b"a=\\ud83d\\ude00\na=C:\\\\\n# C:\\users\na=\xe9".to_vec(),
+            b"\xef\xbb\xbf# \xb6\xcb\na=\\u00e9".to_vec(),
             "\u{feff}# 端口\r\na=é\r\n".into(),
             utf16("\u{feff}# 端口\r\na=é\r\n"),
         ] {
@@ -279,7 +262,15 @@ mod tests {
         }
     }
 
-    /// The library panics if its input is an incomplete byte order mark.
+    #[test]
+    fn invalid_escape_is_named_without_quoting_the_value() {
+        let error = parse_file(b"a=1\ndb.password=pa55\\user\n").unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "no valid properties, line 2, column 17: \\u must be followed by four hexadecimal digits"
+        );
+    }
+
     #[test]
     fn incomplete_byte_order_mark_is_text() {
         for saved in [&b"\xef"[..], b"\xef\xbb", b"\xff", "\u{feff}\u{fec0}".as_bytes()] {
