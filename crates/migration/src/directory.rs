@@ -33,7 +33,7 @@ pub fn read_directory(dir: &Path, namespace: &str, each: ItemCallback<'_>) -> so
     } else {
         String::new()
     };
-    let manifest = read_manifest(manifest.as_bytes()).map_err(SourceError::Unreadable)?;
+    let mut manifest = read_manifest(manifest.as_bytes()).map_err(SourceError::Unreadable)?;
     let misplaced =
         |path: &Path| SkippedItem::skip_event(format!("file {}", path.display()), "not at GROUP/DATA_ID");
     let mut result = Err(SourceError::Unreadable(
@@ -49,7 +49,8 @@ pub fn read_directory(dir: &Path, namespace: &str, each: ItemCallback<'_>) -> so
                 each(misplaced(&path))?;
                 continue;
             }
-            let listed = manifest.get(&format!("{group}/{data_id}"));
+            let listed = manifest.remove(&format!("{group}/{data_id}"));
+            let listed = listed.as_ref();
             let (group, data_id) = listed.map_or((&group, &data_id), |it| (&it.group, &it.data_id));
             let mut config = Config {
                 name: ItemName::new(namespace, group, data_id),
@@ -68,6 +69,10 @@ pub fn read_directory(dir: &Path, namespace: &str, each: ItemCallback<'_>) -> so
             result = Ok(());
         }
     }
+    for path in manifest.keys() {
+        let entry = format!("entry {path} of {MANIFEST_FILE_NAME}");
+        each(SkippedItem::skip_event(entry, "it matches no file"))?;
+    }
     result
 }
 
@@ -85,4 +90,30 @@ fn read_text(path: &Path) -> source::Result<String> {
         fs::File::open(path).and_then(|file| file.take(CONTENT_BYTES_MAX as u64).read_to_end(&mut bytes));
     let text = read.and_then(|_| decode_text(&bytes).map_err(std::io::Error::other));
     Ok(text.map_err(SourceError::io_error_mapper(path))?.into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::SourceEvent;
+
+    #[test]
+    fn manifest_entry_without_a_file_is_reported() {
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
+        let manifest = "metadata:\n- {group: shop, dataId: app}\n- {group: Shop, dataId: app}\n";
+        fs::write(dir.join(MANIFEST_FILE_NAME), manifest).unwrap();
+        fs::create_dir(dir.join("shop")).unwrap();
+        fs::write(dir.join("shop/app"), "a: 1").unwrap();
+
+        let mut skipped = Vec::new();
+        read_directory(dir, "public", &mut |event| {
+            if let SourceEvent::Skipped(item) = event {
+                skipped.push(item.to_string());
+            }
+            Ok(())
+        })
+        .unwrap();
+        assert_eq!(skipped, ["entry Shop/app of .metadata.yml: it matches no file"]);
+    }
 }

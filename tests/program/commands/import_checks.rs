@@ -175,3 +175,22 @@ fn unknown_type_in_the_metadata_is_rejected() {
         server.run(command).assert_exit(1, r#"unknown type "ymal""#);
     }
 }
+
+#[test]
+fn metadata_entry_without_a_file_causes_a_warning() {
+    let server = TestServer::start();
+    let metadata = "metadata:\n- {group: Shop, dataId: db, type: yaml}\n- {group: shop, dataId: app}\n\
+                    - {group: pay, dataId: other}\n";
+    server.write("tree/.metadata.yml", metadata);
+    server.write("tree/shop/db", "a: 1");
+    server.write("tree/shop/app", "a: 1");
+    for (command, code) in [("config diff tree", 1), ("config push tree --yes", 0)] {
+        let outcome = server.run(&format!("{command} --exclude other"));
+        assert_eq!(
+            outcome.stderr.matches("matches no file").count(),
+            1,
+            "{outcome:?}"
+        );
+        outcome.assert_exit(code, "the entry for Shop/db matches no file");
+    }
+}

@@ -158,6 +158,7 @@ fn read_source<'a>(
         check_safe_to_prune(dir, &listing)?;
     }
     check_layout(dir, &listing)?;
+    metadata.warn_about_unmatched_entries(&listing.configs, excluded);
 
     let mut configs = Vec::new();
     let mut read_errors = Vec::new();

@@ -3,13 +3,15 @@
 //!
 //! Configs that have only content and the type implied by their Data ID are omitted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
-use crate::config::directory_scan::write_file;
+use crate::arguments::config::ExcludePatterns;
+use crate::config::directory_scan::{ConfigFile, write_file};
+use crate::output::warn;
 use domain::archive::{ConfigDescriptor, MANIFEST_FILE_NAME, read_manifest, write_manifest};
 use domain::model::{Attributes, ConfigType};
 
@@ -42,6 +44,23 @@ impl MetadataFile {
     /// Returns the metadata of the config at this path, if any.
     pub(super) fn get(&self, path: &str) -> Option<&ConfigDescriptor> {
         self.configs.get(path)
+    }
+
+    /// Warns about each entry that has no file. If its name is misspelled, the config is published without its attributes.
+    pub(super) fn warn_about_unmatched_entries(&self, files: &[ConfigFile], excluded: &ExcludePatterns) {
+        let paths = files
+            .iter()
+            .map(|file| format!("{}/{}", file.group, file.data_id));
+        let paths: BTreeSet<String> = paths.collect();
+        for (path, entry) in &self.configs {
+            if paths.contains(path) || excluded.contains(&entry.group, &entry.data_id) {
+                continue;
+            }
+            warn(format_args!(
+                "{}: the entry for {path} matches no file; correct its group and dataId, or remove it",
+                self.path.display()
+            ));
+        }
     }
 
     /// Records the attributes of a config. Returns the names of the attributes that changed.
