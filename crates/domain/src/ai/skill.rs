@@ -322,8 +322,8 @@ impl Skill {
     /// See [`InvalidSkill`].
     pub fn from_files(files: Files) -> Result<Skill, InvalidSkill> {
         let files = files_of_only_skill(files)?;
-        let main = String::from_utf8_lossy(skill_md_content(&files)?);
-        if let Some(line) = first_nul_line(&main) {
+        let nul_line = first_nul_line(&String::from_utf8_lossy(skill_md_content(&files)?));
+        if let Some(line) = nul_line {
             return Err(InvalidSkill::Encoding(line));
         }
         Skill::parse(files)
