@@ -1,7 +1,7 @@
 //! `rnacos backup …`.
 
 mod restore;
-mod restore_selection;
+mod restore_configs;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

@@ -133,10 +133,15 @@ impl Context {
 
     /// Shows changes and asks for confirmation, unless `yes` is set and the server is not marked as protected.
     pub(crate) fn confirm_changes(&self, shown: &str, yes: bool) -> Result<(), Failure> {
-        if yes && !self.is_protected {
+        if !self.asks_first(yes) {
             return Ok(());
         }
         confirm(shown, ConfirmationSource::Terminal)
+    }
+
+    /// Whether [`Context::confirm_changes`] asks.
+    pub(crate) fn asks_first(&self, yes: bool) -> bool {
+        !yes || self.is_protected
     }
 }
 

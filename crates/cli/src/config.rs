@@ -10,6 +10,7 @@ mod dubbo;
 mod edit;
 mod gray;
 mod inherited;
+pub(crate) mod local_planning;
 pub(crate) mod plan;
 mod promote;
 pub(crate) mod proposals;

@@ -8,6 +8,7 @@ pub(crate) mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::{add_failed_check, output};
@@ -17,6 +18,7 @@ use crate::last_synced::{self, NamedRegistry};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError, Reason};
+use domain::api::promotion::{RestoreRequest, Selection};
 use domain::follow::{RegistryId, resembling_registries};
 use domain::model::validate;
 use migration::account_batches;
@@ -45,6 +47,12 @@ struct SentBatch {
 }
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
+    let confirmed_keys = match &command {
+        ImportCommand::Zip { confirm_key, .. } if !confirm_key.is_empty() => {
+            Some(json!(confirm_key).to_string())
+        }
+        _ => None,
+    };
     let (origin, how, filter) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
     if let ImportOrigin::Zip { namespace, .. } = &origin
@@ -53,9 +61,10 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         crate::typo_hints::check_new_namespace(&mut context.client, namespace).await?;
     }
     if let ImportOrigin::Zip { file, namespace, .. } = &origin
-        && let Some(source) = migration::archive::source_namespace(file)
+        && !plans_files(&mut context.client, namespace).await?
     {
-        crate::namespace_keys::check_copy(&mut context, source.as_str(), namespace, "").await?;
+        let source = migration::archive::source_namespace(file);
+        crate::namespace_keys::check_copy(&mut context, source.as_ref(), namespace, "").await?;
     }
     if !context.forces_namespace {
         origin.check_namespaces(&filter).await?;
@@ -70,6 +79,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         since: None,
         ignores_base: how.ignore_base,
         filter,
+        confirmed_keys,
         satisfied_topics: Vec::new(),
     };
     if import.filter.includes_users() {
@@ -95,6 +105,19 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
+}
+
+/// Whether the server protects the environment-specific keys from the contents of files. A node of 0.9 does not.
+async fn plans_files(client: &mut Client, namespace: &str) -> Result<bool, Failure> {
+    let request = RestoreRequest {
+        source_namespace_id: namespace.to_owned(),
+        target_namespace_id: namespace.to_owned(),
+        configs: Vec::new(),
+        selection: Selection::All,
+        confirmed_keys: Vec::new(),
+        at_ms: None,
+    };
+    Ok(client.plan_restore(request, &[]).await?.is_some())
 }
 
 /// Extracts the source, the options and the item filter from the command.
@@ -137,6 +160,7 @@ fn source_and_options(
             namespace,
             decrypt,
             entries,
+            confirm_key: _,
             how,
         } => (
             ImportOrigin::Zip {
@@ -161,6 +185,8 @@ struct Import {
     since: Option<String>,
     ignores_base: bool,
     filter: ImportFilter,
+    /// The environment-specific keys that a zip file may change, as a JSON array.
+    confirmed_keys: Option<String>,
     /// Topics of the import notices to suppress, because the server's settings already meet their requirements.
     satisfied_topics: Vec<Topic>,
 }
@@ -325,6 +351,10 @@ impl Import {
             &[("message", self.message.as_str())],
             &self.registry.params(),
             self.since.as_deref().map(|since| ("since", since)).as_slice(),
+            self.confirmed_keys
+                .as_deref()
+                .map(|keys| ("confirmedKeys", keys))
+                .as_slice(),
         ]
         .concat();
         let mut attempt = 1;

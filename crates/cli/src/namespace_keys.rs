@@ -8,7 +8,6 @@ use crate::output::{parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::api::configs::{NamespaceSettingsParams, NamespaceSettingsView};
 use domain::api::parameters::Text;
-use domain::api::promotion::check_verbatim_copy;
 use domain::model::NamespaceId;
 
 const SETTINGS_API_PATH: &str = "/v3/console/rnacos/namespaces";
@@ -69,26 +68,34 @@ pub(crate) async fn fetch_settings(context: &mut Context) -> Result<Vec<Namespac
     parse_response(&response)
 }
 
-/// Rejects a copy from another namespace that would replace environment-specific keys. `advice` ends the message.
+/// Rejects contents from another namespace if the target has environment-specific keys, for writes that no planner sees.
+/// `source` is `None` if it is unknown. `advice` ends the message.
 pub(crate) async fn check_copy(
     context: &mut Context,
-    source: &str,
+    source: Option<&NamespaceId>,
     target: &str,
     advice: &str,
 ) -> Result<(), Failure> {
-    let source = NamespaceId::new(source);
     let target = NamespaceId::new(target);
-    if source == target || !context.client.is_rnacos().await? {
+    if source == Some(&target) || !context.client.is_rnacos().await? {
         return Ok(());
     }
 
+    let target = target.as_public_str();
     let views = fetch_settings(context).await?;
-    let view = views
-        .into_iter()
-        .find(|view| view.namespace_id == target.as_public_str());
-    let has_keys = view.is_some_and(|view| view.has_environment_keys);
-    check_verbatim_copy(&source, &target, has_keys)
-        .map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}{advice}")))
+    if !views
+        .iter()
+        .any(|view| view.namespace_id == target && view.has_environment_keys)
+    {
+        return Ok(());
+    }
+    let source = source.map_or("an unknown namespace".to_owned(), |id| {
+        format!("namespace {}", id.as_public_str())
+    });
+    Err(Failure::Failed(format!(
+        "nothing was changed: the configs are from {source}, and may replace the environment-specific keys of \
+         {target}; copy them into another namespace, and promote them from there{advice}"
+    )))
 }
 
 async fn fetch_keys(context: &mut Context, id: &str) -> Result<Vec<String>, Failure> {

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::attributes::REQUIRE_SECRETS_FIELD;
 use super::configs::{Condition, NewConfig};
+use domain::api::promotion::PromotionChange;
 
 /// One publish or delete operation in a release.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +18,8 @@ pub struct ConfigChange<'a> {
     pub new: Option<NewConfig<'a>>,
     /// Precondition on the config's current version.
     pub condition: Condition<'a>,
+    /// The same change as a planner has described it, with all its preconditions. If present, it is sent instead.
+    pub planned: Option<&'a PromotionChange>,
 }
 
 impl<'a> ConfigChange<'a> {
@@ -27,6 +30,7 @@ impl<'a> ConfigChange<'a> {
             data_id,
             new: Some(new),
             condition: new.condition,
+            planned: None,
         }
     }
 
@@ -41,11 +45,15 @@ impl<'a> ConfigChange<'a> {
             } else {
                 Condition::Md5(md5)
             },
+            planned: None,
         }
     }
 
     /// The change as JSON, with the field names of a publish request.
     pub(super) fn to_json(self) -> Value {
+        if let Some(planned) = self.planned {
+            return json!(planned);
+        }
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
             fields.push(("content", new.content));

@@ -9,9 +9,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ai::config_ownership::{is_agent_config, is_mcp_config_name};
-use crate::ai::entry_copy::HeldConfigs;
-use crate::archive::Archive;
-use crate::model::{Attributes, ConfigKey, NamespaceId};
+use crate::model::{Attributes, ConfigKey};
 
 /// The config group of Dubbo's mappings.
 pub const DUBBO_MAPPING_GROUP: &str = "mapping";
@@ -75,24 +73,6 @@ impl ApplicationData {
             None
         }
     }
-}
-
-/// Dubbo's mappings and metadata in an archive that was exported from another namespace than `target`.
-pub fn held_dubbo_configs(archive: &Archive, target: &NamespaceId) -> HeldConfigs {
-    let mut held = HeldConfigs::new();
-    if archive.namespace().is_none_or(|origin| origin == target) {
-        return held;
-    }
-
-    for (_, about) in archive.configs().iter() {
-        if let Some(ApplicationData::DubboMapping | ApplicationData::DubboMetadata) =
-            ApplicationData::of_name(&about.group, &about.data_id)
-        {
-            let reason = "Dubbo applications write this config in each namespace, so it is not copied";
-            held.insert(format!("{}/{}", about.group, about.data_id), reason.to_owned());
-        }
-    }
-    held
 }
 
 /// Whether a config is only internal storage for an MCP server or an agent.

@@ -81,27 +81,6 @@ impl ConfigDescriptor {
         };
         OptionalAttribute::ALL.into_iter().filter(is_cleared).collect()
     }
-
-    /// Takes the attributes that are not named from the config that this one replaces.
-    pub fn keep_omitted_attributes(&mut self, replaced: &Attributes) {
-        let own = &mut self.attributes;
-        if own.app_name.is_empty() && !self.clears_app_name {
-            own.app_name.clone_from(&replaced.app_name);
-        }
-        if own.tags.is_empty() && !self.clears_tags {
-            own.tags.clone_from(&replaced.tags);
-        }
-        for (text, replaced_text) in [
-            (&mut own.description, &replaced.description),
-            (&mut own.purpose, &replaced.purpose),
-            (&mut own.effect, &replaced.effect),
-            (&mut own.schema, &replaced.schema),
-        ] {
-            if text.is_none() {
-                text.clone_from(replaced_text);
-            }
-        }
-    }
 }
 
 /// Writes an archive to a destination that need not be seekable.
@@ -376,7 +355,10 @@ impl Archive {
         let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
         let content = read_entry(&mut self.source, *place, bytes_max as u64)?;
         let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
-        reject_nul(&content).map_err(|error| error.to_string())?;
+        // An export of rnacos has exactly what was stored.
+        if self.namespace().is_none() {
+            reject_nul(&content).map_err(|error| error.to_string())?;
+        }
         Ok((about.clone(), content))
     }
 }

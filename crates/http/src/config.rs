@@ -11,7 +11,7 @@ mod gray;
 mod history;
 pub(super) mod history_trim;
 mod history_v3;
-mod import_export;
+pub(crate) mod import_export;
 pub(super) mod inheritance;
 pub(crate) mod listener;
 mod metadata;

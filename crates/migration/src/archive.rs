@@ -7,7 +7,6 @@ use std::path::Path;
 use domain::ai::entries::restore_agent_tag;
 use domain::ai::entry_copy::{EntryCopy, HeldConfigs};
 use domain::ai::mcp::relocate_config_content;
-use domain::application_data::held_dubbo_configs;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
 
@@ -89,6 +88,7 @@ pub fn read_archive(
                 content: relocate_config_content(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: archived_attributes(&about),
                 cleared: about.cleared_attributes(),
+                source_namespace: archive.namespace().map(|id| id.as_public_str().to_owned()),
                 ..Config::default()
             }))),
             Err(reason) => SkippedItem::failure_event(format!("config {}", name(listed)), reason),
@@ -105,7 +105,7 @@ pub fn source_namespace(path: &Path) -> Option<NamespaceId> {
     archive.namespace().cloned()
 }
 
-/// The configs that describe what runs in another namespace.
+/// The configs of the MCP servers and agents that describe what runs in another namespace.
 fn held_configs(archive: &mut Archive, target: &NamespaceId, confirmed: &[String]) -> Result<HeldConfigs> {
     let mut copy = EntryCopy::new(target);
     copy.add_archive(archive, CONTENT_BYTES_MAX, |_, _| {});
@@ -116,9 +116,7 @@ fn held_configs(archive: &mut Archive, target: &NamespaceId, confirmed: &[String
         )));
     }
 
-    let mut held = held_dubbo_configs(archive, target);
-    held.extend(copy.held_configs(confirmed));
-    Ok(held)
+    Ok(copy.held_configs(confirmed))
 }
 
 /// Reports the files that the metadata does not list, and the listed files that are missing.

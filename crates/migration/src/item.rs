@@ -149,6 +149,9 @@ pub struct Config {
     /// The attributes that the source names as empty, so that the import removes them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cleared: Vec<OptionalAttribute>,
+    /// The namespace from which a file was exported, if the file names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_namespace: Option<String>,
 }
 
 /// The attributes of configs that a registry reports.

@@ -67,6 +67,12 @@ pub struct ItemImportResult {
     /// difference is not a failure.
     #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
+    /// Whether the target leaves the item out on purpose, so that it is no conflict.
+    #[serde(default, rename = "isLeftOut", skip_serializing_if = "std::ops::Not::not")]
+    pub is_left_out: bool,
+    /// In the dry run of a config from a file, the diff of the content. A long diff is shortened.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub diff: String,
     /// The code of the error in `why`, if it has one. Only reports include it.
     #[serde(skip)]
     pub reason: Option<Reason>,
@@ -80,6 +86,8 @@ impl ItemImportResult {
             outcome,
             why,
             is_newer: false,
+            is_left_out: false,
+            diff: String::new(),
             reason: None,
         }
     }
@@ -182,6 +190,9 @@ struct ReportedItemJson<'a> {
     item: &'a str,
     outcome: Outcome,
     why: &'a str,
+    /// In the dry run of a config from a file, the diff of the content.
+    #[serde(skip_serializing_if = "str::is_empty")]
+    diff: &'a str,
     /// The code of the error in `why`, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<Reason>,
@@ -211,6 +222,14 @@ impl Report {
                 what: item,
                 why: imported.why,
                 is_failure: true,
+            });
+        }
+        if imported.is_left_out {
+            self.accepted_differences.insert(item.clone());
+            return self.add_skipped(SkippedItem {
+                what: item,
+                why: imported.why,
+                is_failure: false,
             });
         }
         let (count, named) = self.counts.entry(imported.outcome).or_default();
@@ -338,6 +357,7 @@ impl Report {
             item,
             outcome: it.outcome,
             why: &it.why,
+            diff: &it.diff,
             reason: it.reason,
         });
         let details = ReportDetailsJson {

@@ -19,6 +19,7 @@ mod mcp_changes;
 mod mcp_services;
 mod mcp_updates;
 mod notices;
+pub mod promotion;
 pub mod prompts_and_skills;
 mod serving;
 pub mod skills;

@@ -1,8 +1,10 @@
 //! Publishes, reads and removes configs.
 
 pub mod ai_copies;
+pub mod copies;
 pub mod delivery_status;
 pub mod environments;
+mod export;
 pub mod find;
 pub mod gray_releases;
 pub mod gray_steps;
@@ -13,6 +15,7 @@ mod inheritance;
 mod injected_bugs;
 pub mod listen;
 mod listeners;
+pub mod marks;
 pub mod preview;
 pub mod promotion;
 mod publish_request;

@@ -5,6 +5,7 @@ mod accounts;
 mod administrators;
 mod ai_entries;
 mod configs;
+mod file_configs;
 mod initial;
 mod job;
 mod links;
@@ -84,6 +85,8 @@ pub struct ImportOptions {
     pub caller: Caller,
     /// State that the user, role and permission items of this import share.
     pub accounts: Arc<AccountImportState>,
+    /// The environment-specific keys that the configs of a file may change.
+    pub confirmations: Arc<planner::Confirmations>,
 }
 
 /// The action for an item, after comparing it with the local state.

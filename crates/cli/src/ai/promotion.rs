@@ -38,7 +38,7 @@ impl Promotion {
             to: to.to_owned(),
             ..Promotion::default()
         };
-        let wanted = name_pattern(pattern);
+        let wanted = Pattern::contains_or_blur(pattern);
         for kind in Kind::ALL {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
@@ -145,13 +145,4 @@ fn describe_version(version: &PromotedVersion) -> String {
         text.push_str(&format!(", labelled {}", version.labels.join(", ")));
     }
     text
-}
-
-/// The pattern of a promotion matches the names that contain it, unless it has a `*`.
-pub(crate) fn name_pattern(pattern: &str) -> Pattern {
-    if pattern.contains('*') {
-        Pattern::blur(pattern)
-    } else {
-        Pattern::contains(pattern)
-    }
 }

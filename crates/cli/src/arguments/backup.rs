@@ -86,6 +86,10 @@ pub(crate) struct RestoreCommand {
     /// Publish the configs to this namespace instead of the original one.
     #[arg(long = "as", value_name = "NAMESPACE", requires = "configs_of")]
     pub(crate) into: Option<String>,
+    /// Let this environment-specific key of the other namespace get the value of the backup. Otherwise its config is
+    /// held back. Can be repeated; `*` matches any string.
+    #[arg(long, value_name = "KEY", requires = "into")]
+    pub(crate) confirm_key: Vec<String>,
     #[command(flatten)]
     pub(crate) approval: ApprovalFlags,
     /// Show what would change, without applying it.

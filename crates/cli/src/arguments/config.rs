@@ -8,6 +8,7 @@ use super::gray::{GrayCommand, GrayTarget};
 use super::names::DirectoryNamespace;
 use super::release_options::{ApprovalFlags, ReleaseModeFlags};
 use super::server::ConnectionArgs;
+use domain::api::promotion::SuffixMapping;
 use domain::application_data::ApplicationData;
 use domain::config::Pattern;
 
@@ -454,10 +455,18 @@ pub(crate) struct PromoteCommand {
     /// `mcp/NAME` and `agent/NAME` select one entry, even if applications register it.
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) pattern: String,
-    /// Let this environment-specific key get the value of the source, if the target has none that can be kept.
-    /// Otherwise its config is held back, even with --yes. Can be repeated; `*` matches any string.
+    /// Let this environment-specific key follow the source, if the target has no value that can be kept, or a list item
+    /// that the source does not have. Otherwise its config is held back, even with --yes. Can be repeated; `*` matches
+    /// any string.
     #[arg(long, value_name = "KEY")]
     pub(crate) confirm_key: Vec<String>,
+    /// Let this environment-specific key stay as it is in the target: absent, or in a list item that only the target
+    /// has. Can be repeated; `*` matches any string.
+    #[arg(long, value_name = "KEY")]
+    pub(crate) keep_key: Vec<String>,
+    /// Replace the suffix of the Data IDs that have it. With `dev=prod`, shop-dev.yml is promoted to shop-prod.yml.
+    #[arg(long, value_name = "FROM=TO", value_parser = parse_suffix_mapping)]
+    pub(crate) map_suffix: Option<SuffixMapping>,
     /// Reason for the change, recorded in the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
@@ -472,6 +481,17 @@ pub(crate) struct PromoteCommand {
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) server: ConnectionArgs,
+}
+
+fn parse_suffix_mapping(text: &str) -> Result<SuffixMapping, &'static str> {
+    let is_word = |suffix: &str| suffix.starts_with(char::is_alphanumeric);
+    match text.split_once('=') {
+        Some((from, to)) if is_word(from) && is_word(to) => Ok(SuffixMapping {
+            from: from.to_owned(),
+            to: to.to_owned(),
+        }),
+        _ => Err("expected two suffixes without their separator, such as dev=prod"),
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]

@@ -95,6 +95,10 @@ pub(crate) enum ImportCommand {
         /// `mcp/NAME` or `agent/NAME`. Can be repeated.
         #[arg(long = "entry", value_name = "ENTRY")]
         entries: Vec<String>,
+        /// Let this environment-specific key get the value of the file, although the file may come from another
+        /// namespace. Otherwise its config is rejected. Can be repeated; `*` matches any string.
+        #[arg(long, value_name = "KEY")]
+        confirm_key: Vec<String>,
         #[command(flatten)]
         how: MigrationOptions,
     },

@@ -1,14 +1,11 @@
 //! `rnacos restore`.
 
-use super::restore_selection::{named_entry, remove_application_data, retain_entry};
-use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_config, read_with_progress};
-use crate::ai::server_promotion::ServerPromotion;
+use super::restore_configs::restore_configs;
+use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, read_with_progress};
 use crate::arguments::backup::RestoreCommand;
-use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies, publish_with_notes};
-use crate::output::{format_count, sanitize_line, warn};
-use crate::{CommandResult, Context, Failure, Output};
-use domain::ai::entries::EntryPart;
-use domain::model::{NamespaceId, OptionalAttribute, format_date_time};
+use crate::output::{format_count, warn};
+use crate::{CommandResult, Failure, Output};
+use domain::model::format_date_time;
 use domain::state::backup::Activity;
 use engine::backup::Backup;
 use engine::terminal::print_error;
@@ -127,94 +124,5 @@ fn credentials_hint(with_secrets: Option<bool>, has_own_secret: bool) -> &'stati
             ".\nThe backup was created without secrets, so no user can log in. Start the node, then reset each \
              user's password on its host: rnacos user reset-password NAME"
         }
-    }
-}
-
-/// Restores individual configs into a running cluster, using ordinary writes.
-async fn restore_configs(
-    command: &RestoreCommand,
-    backup: &Backup,
-    namespace: &str,
-    settings: &Settings,
-) -> CommandResult {
-    if command.group.is_some() && named_entry(command).is_some() {
-        return Err(Failure::Failed(
-            "nothing was changed: an MCP server or agent has configs in several groups; omit --group"
-                .to_owned(),
-        ));
-    }
-    let id = NamespaceId::from(Some(namespace));
-    let entry = named_entry(command);
-    let mut wanted = Vec::new();
-    let mut broken = None;
-    for_each_config(backup, |config| {
-        let key = &config.entry.key;
-        let has_wanted_name = match (entry, &command.data_id) {
-            (Some(_), _) => EntryPart::is_possible_in(key.group()),
-            (None, data_id) => data_id.as_ref().is_none_or(|data_id| data_id == key.data_id()),
-        };
-        let is_wanted = NamespaceId::from(Some(key.public_namespace())) == id
-            && command.group.as_ref().is_none_or(|group| group == key.group())
-            && has_wanted_name;
-        if !is_wanted {
-            return;
-        }
-        match String::from_utf8(config.entry.content.to_vec()) {
-            Ok(content) => wanted.push(DesiredConfig {
-                group: key.group().to_owned(),
-                data_id: key.data_id().to_owned(),
-                content,
-                attributes: (&*config.entry.attributes).into(),
-                cleared: OptionalAttribute::ALL.to_vec(),
-                file_md5: None,
-                is_exact: command.data_id.is_some(),
-            }),
-            Err(_) => broken = Some(format!("{}/{} is not valid UTF-8", key.group(), key.data_id())),
-        }
-    })?;
-    if let Some(broken) = broken {
-        return Err(Failure::Failed(broken));
-    }
-    if let Some(entry) = entry {
-        retain_entry(&mut wanted, entry);
-    }
-    if wanted.is_empty() {
-        return Err(Failure::Failed(
-            "no matching config found in the backup".to_owned(),
-        ));
-    }
-    let target = command.into.as_deref().unwrap_or(namespace);
-    let mut context = Context::open(&command.server, settings)?
-        .check_namespaces(&[target])
-        .await?;
-    crate::namespace_keys::check_copy(&mut context, namespace, target, "").await?;
-    print_error(
-        "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",
-    );
-    let message = format!(
-        "from the backup of {} UTC",
-        format_date_time(backup.manifest.made_ms)
-    );
-    let how = PlanOptions {
-        message: &message,
-        prune: None,
-        release_options: &command.approval.release_mode(command.dry_run),
-        yes: command.yes,
-    };
-    print_error(format!("restoring {message}"));
-    if let Some(entry) = entry {
-        let promotion = ServerPromotion::restore(&mut context.client, namespace, target, entry);
-        let (configs, notes) = promotion.plan(wanted).await?;
-        return publish_with_notes(context, target, configs, how, &notes).await;
-    }
-
-    let is_same_namespace = NamespaceId::from(Some(target)) == id;
-    for line in remove_application_data(&mut wanted, command, is_same_namespace) {
-        print_error(sanitize_line(&line));
-    }
-    if is_same_namespace {
-        publish(context, target, wanted, how).await
-    } else {
-        publish_copies(context, target, wanted, how).await
     }
 }

@@ -1,17 +1,12 @@
 //! Unified diffs, three-way merges, and `rnacos config diff` for one config.
 
-use std::time::Duration;
-
-use similar::{ConflictStyle, TextDiff, TextMerge};
+use similar::{ConflictStyle, TextMerge};
 
 use super::get_existing_config;
 use super::text_file::read_text;
 use crate::arguments::config::DiffCommand;
 use crate::{CommandResult, Context, Output};
-
-/// Time to search for the shortest diff, which is quadratic in the worst case. After it, the remaining lines are shown
-/// as replaced.
-const DIFF_TIMEOUT: Duration = Duration::from_millis(300);
+use planner::diff::{CONTEXT_LINES, labeled_diff};
 
 pub(super) async fn diff_config(mut context: Context, command: &DiffCommand) -> CommandResult {
     let mut name = command.config_name();
@@ -35,22 +30,7 @@ pub(super) async fn diff_config(mut context: Context, command: &DiffCommand) -> 
 
 /// Returns the diff in the format of `diff -u`; empty if the contents are equal.
 pub(crate) fn unified_diff(before: &str, after: &str) -> String {
-    labeled_diff(("original", before), ("modified", after))
-}
-
-/// Like [`unified_diff`], with the name of each content for the header.
-pub(super) fn labeled_diff((old_name, before): (&str, &str), (new_name, after): (&str, &str)) -> String {
-    if before == after {
-        return String::new();
-    }
-    // As in `diff`, a carriage return alone does not end a line.
-    let old_lines: Vec<&str> = before.split_inclusive('\n').collect();
-    let new_lines: Vec<&str> = after.split_inclusive('\n').collect();
-    let diff = TextDiff::configure()
-        .timeout(DIFF_TIMEOUT)
-        .newline_terminated(true)
-        .diff_slices(&old_lines, &new_lines);
-    diff.unified_diff().header(old_name, new_name).to_string()
+    labeled_diff(("original", before), ("modified", after), CONTEXT_LINES)
 }
 
 /// Merges two edits of `base`. The library limits its search as Git does, so the effort is not quadratic.

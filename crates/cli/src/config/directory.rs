@@ -21,6 +21,7 @@ use crate::{CommandResult, Context, Exit, Failure, namespace_keys};
 use client::{Attributes, ReleaseOptions};
 use domain::archive::{ConfigDescriptor, STATE_FILE_NAME};
 use domain::model;
+use domain::model::NamespaceId;
 use domain::secret::reference;
 use engine::terminal::print_error;
 
@@ -38,7 +39,13 @@ pub(super) async fn push(
     let namespace = select_namespace(&mut source, state, &options.namespace)?;
     if let Some(pulled_from) = pulled_from {
         let advice = format!(". If the files already have its values, delete {STATE_FILE_NAME}");
-        namespace_keys::check_copy(&mut context, &pulled_from, &namespace, &advice).await?;
+        namespace_keys::check_copy(
+            &mut context,
+            Some(&NamespaceId::new(&pulled_from)),
+            &namespace,
+            &advice,
+        )
+        .await?;
     }
     let plan = PushPlan::build(&mut context, &namespace, source, release_options).await?;
     let plan_options = PlanOptions {
@@ -211,7 +218,7 @@ fn read_desired_config(file: ConfigFile, metadata: &MetadataFile) -> Result<Desi
         data_id,
         content: file.text,
         file_md5: Some(file.md5),
-        is_exact: false,
+        planned: None,
     })
 }
 

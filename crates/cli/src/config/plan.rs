@@ -8,7 +8,6 @@ mod diffs;
 mod document;
 mod execute;
 mod overwritten;
-mod promotion;
 mod push;
 mod release;
 
@@ -17,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub(crate) use self::copies::publish_copies;
 use self::document::LastChange;
 use self::execute::execute_plan;
-pub(crate) use self::promotion::publish_promotion;
 use self::push::PushBase;
 pub(super) use self::push::{PushPlan, PushSource};
 use crate::arguments::config::ExcludePatterns;
@@ -30,6 +28,7 @@ use client::{
     ReleaseOptions,
 };
 use domain::ai::mcp;
+use domain::api::promotion::PromotionChange;
 use domain::archive::infer_config_type_name;
 use domain::config::push::PushConflict;
 use domain::follow::{application_names, keep_providers};
@@ -48,8 +47,8 @@ pub(crate) struct DesiredConfig {
     pub(crate) cleared: Vec<OptionalAttribute>,
     /// MD5 of the file from which the content was read, if there is one.
     pub(crate) file_md5: Option<Md5>,
-    /// Whether the user has named this config, so that it may remove applications from a Dubbo mapping.
-    pub(crate) is_exact: bool,
+    /// For a copy: the change as the planner has described it.
+    pub(crate) planned: Option<Box<PromotionChange>>,
 }
 
 impl DesiredConfig {
@@ -138,6 +137,42 @@ struct ChangedConfig {
     attribute_names: Vec<&'static str>,
 }
 
+impl ChangedConfig {
+    /// `earlier_proposal` is scheduled to change the `current` version first.
+    fn new(
+        desired: DesiredConfig,
+        current: ListedConfig,
+        attribute_names: Vec<&'static str>,
+        earlier_proposal: Option<u64>,
+    ) -> ChangedConfig {
+        let has_new_data_key = desired.attributes.encrypted_data_key.is_some();
+        let is_encrypted = current
+            .attributes
+            .as_ref()
+            .is_some_and(|stored| stored.is_encrypted());
+        let note = if desired.has_same_content(&current) {
+            match earlier_proposal {
+                Some(id) => format!("reverts proposal {id}"),
+                None if attribute_names.is_empty() => "resolves the references to secrets".to_owned(),
+                None => attribute_names.join(", "),
+            }
+        } else if let Some(name) = desired.ai_entry_of_version() {
+            format!("replaces an existing version of {name}")
+        } else if is_encrypted && !has_new_data_key {
+            "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
+        } else {
+            let whitespace_note = desired.describe_whitespace_diff(current.md5);
+            whitespace_note.unwrap_or_default().to_owned()
+        };
+        ChangedConfig {
+            desired,
+            current,
+            note,
+            attribute_names,
+        }
+    }
+}
+
 /// The writes that bring the server's configs to the desired state.
 #[derive(Default)]
 struct PublishPlan {
@@ -155,6 +190,8 @@ struct PublishPlan {
     conflicts: BTreeMap<String, PushConflict>,
     /// The diffs that have been computed, by GROUP/DATA_ID.
     diffs: BTreeMap<String, String>,
+    /// For a copy: the diffs that are shown before the plan, safe for a terminal.
+    preview: String,
     /// For a push: what its directory has seen.
     push: Option<PushBase>,
 }
@@ -256,9 +293,8 @@ impl PublishPlan {
         namespace: &str,
         desired: &mut DesiredConfig,
     ) -> Result<(), Failure> {
-        if !desired.is_exact
-            && let Some(existing) =
-                dubbo::read_mapping(context, (namespace, &desired.group, &desired.data_id)).await?
+        if let Some(existing) =
+            dubbo::read_mapping(context, (namespace, &desired.group, &desired.data_id)).await?
             && let Some(merged) = keep_providers(&desired.content, &existing)
         {
             if application_names(&merged) != application_names(&desired.content) {
@@ -318,43 +354,24 @@ impl PublishPlan {
             current.md5 = md5.map(|md5| md5.hex());
             current.attributes = Some(Box::new(stored.attributes));
         }
-        let has_same_content = desired.has_same_content(&current);
         let changed_attributes = match &current.attributes {
             Some(stored) if has_attributes => desired
                 .resulting_attributes(stored)
                 .differing_attribute_names(stored),
             _ => Vec::new(),
         };
-        let is_equal = has_same_content && changed_attributes.is_empty() && earlier_proposal.is_none();
+        let is_equal =
+            desired.has_same_content(&current) && changed_attributes.is_empty() && earlier_proposal.is_none();
         if is_equal && !resolves_literal_references(context, namespace, &desired, &current).await? {
             self.unchanged_count += 1;
             return Ok(());
         }
-        let has_new_data_key = desired.attributes.encrypted_data_key.is_some();
-        let is_encrypted = current
-            .attributes
-            .as_ref()
-            .is_some_and(|stored| stored.is_encrypted());
-        let note = if is_equal {
-            "resolves the references to secrets".to_owned()
-        } else if let Some(id) = earlier_proposal.filter(|_| has_same_content) {
-            format!("reverts proposal {id}")
-        } else if has_same_content {
-            changed_attributes.join(", ")
-        } else if let Some(name) = desired.ai_entry_of_version() {
-            format!("replaces an existing version of {name}")
-        } else if is_encrypted && !has_new_data_key {
-            "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
-        } else {
-            let whitespace_note = desired.describe_whitespace_diff(current.md5);
-            whitespace_note.unwrap_or_default().to_owned()
-        };
-        self.changed.push(ChangedConfig {
+        self.changed.push(ChangedConfig::new(
             desired,
             current,
-            note,
-            attribute_names: changed_attributes,
-        });
+            changed_attributes,
+            earlier_proposal,
+        ));
         Ok(())
     }
 
@@ -530,35 +547,6 @@ fn check_no_scheduled_creation(
         }
     }
     Ok(())
-}
-
-/// Publishes the changed configs of a namespace. A config that was modified concurrently is reported, not overwritten.
-pub(crate) async fn publish(
-    context: Context,
-    namespace: &str,
-    desired_configs: Vec<DesiredConfig>,
-    options: PlanOptions<'_>,
-) -> CommandResult {
-    publish_with_notes(context, namespace, desired_configs, options, "").await
-}
-
-/// Like [`publish`], but also shows `notes`, which are messages about the source of the configs.
-pub(crate) async fn publish_with_notes(
-    mut context: Context,
-    namespace: &str,
-    desired_configs: Vec<DesiredConfig>,
-    options: PlanOptions<'_>,
-    notes: &str,
-) -> CommandResult {
-    let plan = PublishPlan::build(
-        &mut context,
-        namespace,
-        desired_configs,
-        options.prune,
-        options.release_options.at_ms,
-    )
-    .await?;
-    execute_plan(context, namespace, plan, options, notes).await
 }
 
 /// The changes that revert a release.

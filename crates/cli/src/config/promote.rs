@@ -2,22 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use super::concurrent_reads::{CONCURRENT_READS_MAX, ConcurrentReader};
-use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_promotion};
+use super::concurrent_reads::read_all;
+use super::local_planning::{plan_locally, to_version};
+use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_copies};
 use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
 use crate::output::{format_count, warn};
 use crate::{CommandResult, Context, Failure};
-use domain::api::promotion::{PromotionItem, PromotionReason, PromotionRequest};
+use domain::api::promotion::{PromotionItem, PromotionReason, PromotionRequest, Selection};
+use domain::model::{ConfigKey, NamespaceId};
 use engine::terminal::print_error;
+use planner::suffixes::map_suffix;
+use planner::{Copier, Incoming};
 
 pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let from = &command.from;
     let pattern = &command.pattern;
     let items = fetch_plan(&mut context, command).await?;
-    let source_configs = unplanned_configs(&mut context, command, items.as_deref()).await?;
-    let items = items.unwrap_or_default();
+    let source_configs = entry_config_names(&mut context, command, &items).await?;
     let ai_promotion = Promotion::plan(&mut context, from, &command.to, pattern).await?;
     if items.is_empty() && source_configs.is_empty() && !ai_promotion.has_matches() {
         if !namespace_exists(&mut context, from).await? {
@@ -53,7 +56,7 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
         client: context.client.clone(),
         ..context
     };
-    let output = publish_promotion(context, &command.to, items, desired_configs, options, &notes).await?;
+    let output = publish_copies(context, &command.to, items, desired_configs, options, &notes).await?;
     if has_ai_changes {
         if !namespace_exists(&mut ai_context, &command.to).await? {
             ai_context
@@ -74,73 +77,93 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
     Ok(output)
 }
 
-/// Reads the configs with these groups and Data IDs. One that was deleted after the listing is skipped.
 async fn read_configs(
     context: &Context,
     namespace: &str,
     names: BTreeSet<(String, String)>,
 ) -> Result<Vec<DesiredConfig>, Failure> {
-    let keys = Vec::from_iter(
-        names
-            .iter()
-            .map(|(group, data_id)| (namespace, &**group, &**data_id)),
-    );
-    let mut reader = ConcurrentReader::new(&context.client);
-    let mut configs = Vec::new();
-    for keys in keys.chunks(CONCURRENT_READS_MAX) {
-        for (&(_, group, data_id), read) in keys.iter().zip(reader.read(keys).await) {
-            configs.extend(read?.map(|config| DesiredConfig {
-                group: group.to_owned(),
-                data_id: data_id.to_owned(),
-                content: config.content,
-                attributes: config.attributes,
-                ..DesiredConfig::default()
-            }));
-        }
-    }
-    Ok(configs)
+    let configs = read_all(context, namespace, names).await?.into_iter();
+    let desired = configs.map(|((group, data_id), config)| DesiredConfig {
+        group,
+        data_id,
+        content: config.content,
+        attributes: config.attributes,
+        ..DesiredConfig::default()
+    });
+    Ok(desired.collect())
 }
 
-/// Returns the server's plan; `None` if it has none, like Nacos.
-async fn fetch_plan(
-    context: &mut Context,
-    command: &PromoteCommand,
-) -> Result<Option<Vec<PromotionItem>>, Failure> {
+async fn fetch_plan(context: &mut Context, command: &PromoteCommand) -> Result<Vec<PromotionItem>, Failure> {
     let request = PromotionRequest {
         source_namespace_id: Some(command.from.clone()),
         target_namespace_id: command.to.clone(),
         pattern: command.pattern.clone(),
         with_attributes: true,
         confirmed_keys: command.confirm_key.clone(),
+        kept_keys: command.keep_key.clone(),
+        map_suffix: command.map_suffix.clone(),
         at_ms: command.route.release_mode().at_ms,
         ..PromotionRequest::default()
     };
-    let plan = context.client.plan_promotion(request).await?;
-    plan.iter().flat_map(|plan| &plan.warnings).for_each(warn);
-    Ok(plan.map(|plan| plan.items))
+    let Some(plan) = context.client.plan_promotion(request).await? else {
+        return plan_without_server(context, command).await;
+    };
+    plan.warnings.iter().for_each(warn);
+    Ok(plan.items)
 }
 
-/// The group and Data ID of each selected config that the server does not plan: those of MCP servers and agents, and on
-/// Nacos all of them.
-async fn unplanned_configs(
+async fn plan_without_server(
     context: &mut Context,
     command: &PromoteCommand,
-    items: Option<&[PromotionItem]>,
-) -> Result<BTreeSet<(String, String)>, Failure> {
-    let PromoteCommand { from, pattern, .. } = command;
-    let mut listed = Vec::new();
-    if items.is_none() {
-        listed.extend(context.client.configs(from, "", pattern).await?);
-    }
-    if !pattern.is_empty() {
-        listed.extend(configs_of_matching_entries(&mut context.client, from, pattern).await?);
-    }
+) -> Result<Vec<PromotionItem>, Failure> {
+    let PromoteCommand {
+        from, to, pattern, ..
+    } = command;
+    let listed = context.client.configs(from, "", pattern).await?;
     let names = listed
         .into_iter()
         .map(|config| (config.group.into(), config.data_id.into()));
-    let mut names = BTreeSet::from_iter(names);
-    for item in items.unwrap_or_default() {
-        let name = (item.group_name.clone(), item.data_id.clone());
+
+    let mut copies = Vec::new();
+    for ((group, data_id), config) in read_all(context, from, names.collect()).await? {
+        let source = ConfigKey::new(&NamespaceId::new(from), &group, &data_id);
+        let target_data_id = map_suffix(&data_id, command.map_suffix.as_ref());
+        let target = ConfigKey::new(&NamespaceId::new(to), &group, &target_data_id);
+        let selection = if data_id == *pattern {
+            Selection::Name
+        } else {
+            Selection::All
+        };
+        copies.push((
+            Incoming::new(&source, to_version(&data_id, config), selection),
+            target,
+        ));
+    }
+    let copier = Copier::Promotion {
+        with_attributes: true,
+    };
+    plan_locally(context, to, copies, &copier.into(), None).await
+}
+
+/// The group and Data ID of each config that stores a selected MCP server or agent.
+async fn entry_config_names(
+    context: &mut Context,
+    command: &PromoteCommand,
+    items: &[PromotionItem],
+) -> Result<BTreeSet<(String, String)>, Failure> {
+    let PromoteCommand { from, pattern, .. } = command;
+    let mut names = BTreeSet::new();
+    if !pattern.is_empty() {
+        let listed = configs_of_matching_entries(&mut context.client, from, pattern).await?;
+        names.extend(
+            listed
+                .into_iter()
+                .map(|config| (config.group.into(), config.data_id.into())),
+        );
+    }
+    for item in items {
+        let source = &item.source.key;
+        let name = (source.group_name.clone(), source.data_id.clone());
         if is_ai_entry(item) {
             names.insert(name);
         } else {

@@ -185,7 +185,7 @@ async fn undo_by_message(
                 },
                 attributes,
                 file_md5: None,
-                is_exact: false,
+                planned: None,
             }),
         }
     }

@@ -123,6 +123,7 @@ fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) ->
         history,
         has_no_beta: false,
         cleared: Vec::new(),
+        source_namespace: None,
     }
 }
 

@@ -9,6 +9,7 @@ use migration::report::{ItemImportResult, Outcome, Report};
 use super::sources::MYSQL_UNSUPPORTED_MESSAGE;
 use crate::Output;
 use crate::output::{format_count, sanitize_line};
+use engine::terminal::escape_lines;
 
 /// Maximum number of names shown below a notice. The JSON output has more.
 const NAMES_SHOWN_MAX: usize = 20;
@@ -56,6 +57,9 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
             notice.text,
             sanitize_line(&notice.names.join(", "))
         ));
+    }
+    for (_, result) in report.items() {
+        text.push_str(&escape_lines(&result.diff));
     }
     let mut deleted = 0;
     let mut line = |sign: char, what: &str, why: &str| {

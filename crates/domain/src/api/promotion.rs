@@ -1,31 +1,14 @@
-//! The plan for promoting or cloning configs to a namespace.
+//! The plan for promoting, cloning or restoring configs to a namespace.
+
+mod reasons;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::reasons::PromotionReason;
 use super::configs::ConfigKeyJson;
-use crate::model::{Attributes, NamespaceId, SecretPins};
-
-/// Checks a copy that takes contents as they are, such as an import. Only a promotion keeps the values of the target.
-///
-/// # Errors
-/// The namespaces differ, and the target has environment-specific keys.
-pub fn check_verbatim_copy(
-    source: &NamespaceId,
-    target: &NamespaceId,
-    target_has_keys: bool,
-) -> Result<(), String> {
-    if source == target || !target_has_keys {
-        return Ok(());
-    }
-    Err(format!(
-        "the configs are from namespace {}, and may replace the environment-specific keys of {}; copy them into \
-         another namespace, and promote them from there",
-        source.as_public_str(),
-        target.as_public_str()
-    ))
-}
+use crate::model::{Attributes, ConfigKey, ConfigType, SecretPins};
 
 /// The configs to promote or clone, and how. Unknown fields are rejected.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
@@ -49,9 +32,16 @@ pub struct PromotionRequest {
     /// Also copies the description, tags and similar attributes to existing configs.
     #[serde(default)]
     pub with_attributes: bool,
-    /// Environment-specific keys that may get the value of the source, if the target has none that can be kept.
+    /// Environment-specific keys that may follow the source, if the target has no value that can be kept, or an item
+    /// that the source does not have.
     #[serde(default)]
     pub confirmed_keys: Vec<String>,
+    /// Environment-specific keys that stay as they are in the target: absent, or in an item that only the target has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_keys: Vec<String>,
+    /// Gives the copies of the configs that `pattern` selects another suffix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub map_suffix: Option<SuffixMapping>,
     /// The time for which the release will be scheduled, as Unix time in milliseconds. Keys then keep the values that
     /// earlier scheduled proposals give them.
     pub at_ms: Option<i64>,
@@ -76,6 +66,67 @@ pub struct SelectedConfig {
     /// Additional confirmed keys for this config.
     #[serde(default)]
     pub confirmed_keys: Vec<String>,
+    /// Additional kept keys for this config.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_keys: Vec<String>,
+}
+
+/// Replaces the last word of a Data ID before its extension. From `dev` to `prod`, `shop-dev.yml` becomes
+/// `shop-prod.yml`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SuffixMapping {
+    /// The suffix in the source, without the `-`, `_` or `.` before it.
+    pub from: String,
+    /// The suffix in the target.
+    pub to: String,
+}
+
+/// How a user has selected a config.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ConfigSelection")]
+#[serde(rename_all = "kebab-case")]
+pub enum Selection {
+    /// Together with all others, or by a pattern.
+    All,
+    /// By its group.
+    Group,
+    /// By its Data ID.
+    Name,
+}
+
+/// Configs from a backup, and where to restore them. Unknown fields are rejected.
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RestoreRequest {
+    /// ID of the namespace in the backup.
+    pub source_namespace_id: String,
+    /// ID of the target namespace, which need not exist yet.
+    pub target_namespace_id: String,
+    /// The configs. The plan may end before the last one; send the remaining ones in another request.
+    pub configs: Vec<RestoredConfig>,
+    /// How the user has selected them.
+    pub selection: Selection,
+    /// Environment-specific keys that may get the value of the backup.
+    #[serde(default)]
+    pub confirmed_keys: Vec<String>,
+    /// The time for which the release will be scheduled, as Unix time in milliseconds.
+    pub at_ms: Option<i64>,
+}
+
+/// A config from a backup.
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoredConfig {
+    /// Name of its group.
+    pub group_name: String,
+    /// Its Data ID.
+    pub data_id: String,
+    /// Its content.
+    pub content: String,
+    /// All its attributes.
+    #[serde(flatten)]
+    pub attributes: PromotedAttributes,
 }
 
 /// A page of the plan.
@@ -88,11 +139,37 @@ pub struct PromotionPlan {
     pub next_cursor: Option<String>,
     /// The marks of the source and the target. Those of a namespace that the user may not read apply, but are omitted.
     pub environment_keys: Vec<String>,
-    /// The configs, sorted by their group and Data ID in the target.
+    /// The configs. Those of a promotion are sorted by their group and Data ID in the target.
     pub items: Vec<PromotionItem>,
-    /// Names each source that has a parent, because inherited configs are not copied.
+    /// The selected MCP servers, agents, prompts and skills.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entries: Vec<PromotionEntry>,
+    /// Names each mark that matches no key, and each source that has a parent, because inherited configs are not copied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+}
+
+/// What happens to an MCP server, agent, prompt or skill with all its versions. The plan skips each with the reason
+/// `ai-entry`.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct PromotionEntry {
+    /// Its kind and name: `mcp/NAME`, `agent/NAME`, `prompt/NAME` or `skill/NAME`.
+    pub name: String,
+    /// What happens to it.
+    pub action: PromotionAction,
+    /// Why it is held back or skipped.
+    pub reason: Option<PromotionReason>,
+}
+
+impl PromotionEntry {
+    /// An entry that the plan does not copy.
+    pub fn skipped(name: String) -> PromotionEntry {
+        PromotionEntry {
+            name,
+            action: PromotionAction::Skip,
+            reason: Some(PromotionReason::AiEntry),
+        }
+    }
 }
 
 /// What happens to one config.
@@ -109,11 +186,14 @@ pub struct PromotionItem {
     pub action: PromotionAction,
     /// Why it is held back or skipped.
     pub reason: Option<PromotionReason>,
-    /// Marked keys that keep a value which differs from the source.
+    /// Details of the reason, such as the key at fault or a syntax error.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause: String,
+    /// Marked keys that stay as they are in the target, although the source differs.
     pub kept_keys: Vec<String>,
     /// The keys that must be confirmed before the config is published.
     pub held_keys: Vec<String>,
-    /// Confirmed keys, which get the value of the source.
+    /// Confirmed keys, which follow the source.
     pub copied_keys: Vec<String>,
     /// The marks that occur in the source or the target.
     pub matched_marks: Vec<String>,
@@ -121,14 +201,56 @@ pub struct PromotionItem {
     pub keeps_providers: bool,
     /// Whether `withAttributes` makes a difference.
     pub has_other_attributes: bool,
-    /// Secrets that the new content refers to and the target does not have, as far as the user may list them.
+    /// Secrets that the new content refers to and the target does not have.
     pub missing_secrets: Vec<String>,
+    /// Secrets that the new content refers to and the user may not use, whether they exist or not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forbidden_secrets: Vec<String>,
     /// With `atMs`: the last proposal that is scheduled to change the target before that time.
     pub earlier_proposal: Option<u64>,
     /// The version that an update replaces.
     pub before: Option<ReplacedVersion>,
     /// The change to send in a release, for `create` and `update`.
     pub change: Option<PromotionChange>,
+}
+
+impl PromotionItem {
+    /// An item that changes nothing.
+    pub fn new(source: ConfigKeyJson, target: &ConfigKey) -> PromotionItem {
+        PromotionItem {
+            source: PromotionSource {
+                key: source,
+                id: String::new(),
+                app_name: String::new(),
+            },
+            group_name: target.group().to_owned(),
+            data_id: target.data_id().to_owned(),
+            action: PromotionAction::Unchanged,
+            reason: None,
+            cause: String::new(),
+            kept_keys: Vec::new(),
+            held_keys: Vec::new(),
+            copied_keys: Vec::new(),
+            matched_marks: Vec::new(),
+            keeps_providers: false,
+            has_other_attributes: false,
+            missing_secrets: Vec::new(),
+            forbidden_secrets: Vec::new(),
+            earlier_proposal: None,
+            before: None,
+            change: None,
+        }
+    }
+
+    /// The same item, held back or skipped.
+    #[must_use]
+    pub fn with_reason(self, reason: PromotionReason) -> PromotionItem {
+        PromotionItem {
+            action: reason.action(),
+            reason: Some(reason),
+            ..self
+        }
+    }
 }
 
 /// The source of a promoted config.
@@ -160,62 +282,6 @@ pub enum PromotionAction {
     Skip,
 }
 
-/// Why a config is held back or skipped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum PromotionReason {
-    /// Held back: the target has no value for some marked keys.
-    NoTargetValue,
-    /// Held back: a content may have marked keys but cannot be parsed, or the formats differ.
-    Unparsable,
-    /// Held back: the values of the target cannot be placed with certainty.
-    Ambiguous,
-    /// Held back: client-side encryption hides the keys.
-    Encrypted,
-    /// Held back: the user may not read the config in the source or in the target.
-    NoAccess,
-    /// Skipped because of `onlyNew`.
-    Exists,
-    /// Skipped: the source does not have the config.
-    SourceMissing,
-    /// Skipped: the config stores an MCP server or an agent.
-    AiEntry,
-    /// Skipped: applications write the config for themselves, and the request does not name it.
-    ApplicationData,
-}
-
-impl PromotionReason {
-    /// Explains the reason to a user. `keys` are the keys to confirm.
-    pub fn describe(self, keys: &[String]) -> String {
-        const NAMED_KEYS_MAX: usize = 20;
-        let mut names = keys[..keys.len().min(NAMED_KEYS_MAX)].join(", ");
-        if keys.len() > NAMED_KEYS_MAX {
-            names.push_str(", ...");
-        }
-        match self {
-            Self::NoTargetValue => {
-                format!("the target has no value for these environment-specific keys: {names}")
-            }
-            Self::Unparsable => {
-                format!(
-                    "the content cannot be merged by key, and may have these environment-specific keys: {names}"
-                )
-            }
-            Self::Ambiguous => {
-                format!("the structure differs too much to keep these environment-specific keys: {names}")
-            }
-            Self::Encrypted => {
-                format!("the content is encrypted, and may have these environment-specific keys: {names}")
-            }
-            Self::NoAccess => "no read permission for the config in the source or the target".to_owned(),
-            Self::Exists => "the config exists in the target".to_owned(),
-            Self::SourceMissing => "the config does not exist in the source".to_owned(),
-            Self::AiEntry => "the config stores an MCP server or an agent".to_owned(),
-            Self::ApplicationData => "applications write the config for themselves".to_owned(),
-        }
-    }
-}
-
 /// The version that a promotion replaces.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -227,9 +293,25 @@ pub struct ReplacedVersion {
     /// The attributes.
     #[serde(flatten)]
     pub attributes: PromotedAttributes,
+    /// The change that has published it, if the history has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<LastChange>,
 }
 
-/// A config change in the format of a release request. It is rejected if the target has changed since the plan.
+/// Who has published a version, when and why.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LastChange {
+    /// The time, as Unix time in milliseconds.
+    pub at_ms: i64,
+    /// The author; empty if unknown.
+    pub user: String,
+    /// The change message; may be empty.
+    pub message: String,
+}
+
+/// A config change in the format of a release request. It is rejected if the target or the marks have changed since the
+/// plan.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PromotionChange {
@@ -245,6 +327,19 @@ pub struct PromotionChange {
     pub attributes: PromotedAttributes,
     /// The attributes that the target must still have.
     pub base_attributes: BTreeMap<String, String>,
+    /// The marks that must still apply. Absent if no marks can apply, and below feature level 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base_marks: Option<BaseMarks>,
+}
+
+/// The environment-specific keys with which a change was planned.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct BaseMarks {
+    /// The namespaces whose marks apply, together with those of their ancestors and descendants.
+    pub namespace_ids: Vec<String>,
+    /// A digest of these marks.
+    pub md5: String,
 }
 
 /// The attributes of a config, with the names of a publish request.
@@ -298,6 +393,34 @@ impl From<&Attributes> for PromotedAttributes {
             effect: owned(effect),
             schema: owned(schema),
             encrypted_data_key: encrypted_data_key.to_string(),
+            secret_versions: secret_versions.clone(),
+        }
+    }
+}
+
+impl From<&PromotedAttributes> for Attributes {
+    fn from(attributes: &PromotedAttributes) -> Attributes {
+        let PromotedAttributes {
+            r#type,
+            app_name,
+            config_tags,
+            desc,
+            r#use,
+            effect,
+            schema,
+            encrypted_data_key,
+            secret_versions,
+        } = attributes;
+        let boxed = |text: &Option<String>| text.as_deref().map(Box::from);
+        Attributes {
+            kind: ConfigType::from_name(r#type),
+            app_name: app_name.as_str().into(),
+            tags: Attributes::parse_tags(config_tags),
+            description: boxed(desc),
+            purpose: boxed(r#use),
+            effect: boxed(effect),
+            schema: boxed(schema),
+            encrypted_data_key: encrypted_data_key.as_str().into(),
             secret_versions: secret_versions.clone(),
         }
     }

@@ -37,6 +37,15 @@ impl Pattern {
         }
     }
 
+    /// Matches the names that contain the text, or that match it if it has a `*`.
+    pub fn contains_or_blur(text: &str) -> Pattern {
+        if text.contains('*') {
+            Pattern::blur(text)
+        } else {
+            Pattern::contains(text)
+        }
+    }
+
     /// Substring match, with `*` as a wildcard. A blank pattern matches everything.
     pub fn contains(text: &str) -> Pattern {
         if text.trim().is_empty() {

@@ -45,7 +45,7 @@ reasons! {
     VersionExists "version-exists" "This version of an MCP server or an agent already exists.";
     NameTaken "name-taken" "Another MCP server in the namespace has this name.";
     ListenersDenied "listeners-denied" "Current listeners of the config may not read a secret that the change refers to.";
-    EnvironmentKeys "environment-keys" "A clone is held back, because environment-specific keys would get the values of the source.";
+    EnvironmentKeys "environment-keys" "A cloned or imported config is held back, because it would change environment-specific keys.";
     ImportInterrupted "import-interrupted" "A temporary error has stopped an import or a clone. The items that it has written remain.";
     NoLeader "no-leader" "A readiness probe has failed, and the node knows no leader.";
     RemoteUnreachable "remote-unreachable" "The address of a remote registry is invalid, or no registry responds there.";

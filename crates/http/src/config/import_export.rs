@@ -24,9 +24,9 @@ use domain::config::{ConfigId, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
+use planner::Confirmations;
+use rnacos_service::config::copies::confirmations;
 use rnacos_service::config::import_export::{ImportConflictPolicy, ImportItem, ImportTarget, TransferResult};
-use rnacos_service::config::promotion::confirmed_keys;
-use syntax::environment_keys::Marks;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -138,7 +138,7 @@ fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<Import
         namespace,
         policy,
         excluded: excluded.split(',').map(str::to_owned).collect(),
-        confirmed_keys: Arc::default(),
+        confirmations: parse_confirmations(&call.params)?,
         caller,
         source_user: call
             .params
@@ -376,11 +376,19 @@ fn clone_target_and_source<'a>(
     }
 }
 
-fn parse_confirmed_keys(params: &Params<'_>) -> Result<Marks> {
-    let name = "confirmedKeys";
-    let keys: Vec<String> = serde_json::from_str(params.get(name).unwrap_or("[]"))
-        .map_err(|error| Error::Invalid(format!("{name} must be a JSON array: {error}")))?;
-    confirmed_keys(&keys)
+/// Parses the parameters `confirmedKeys` and `keptKeys`.
+fn parse_confirmations(params: &Params<'_>) -> Result<Arc<Confirmations>> {
+    let keys = |name: &str| parse_key_list(name, params.get(name).unwrap_or_default());
+    confirmations(&keys("confirmedKeys")?, &keys("keptKeys")?)
+}
+
+/// Parses a parameter that lists environment-specific keys. It may be empty.
+pub(crate) fn parse_key_list(name: &str, list: &str) -> Result<Vec<String>> {
+    if list.is_empty() {
+        return Ok(Vec::new());
+    }
+    serde_json::from_str(list)
+        .map_err(|error| Error::Invalid(format!("{name} must be a JSON array: {error}")))
 }
 
 /// Copies configs to a namespace.
@@ -392,10 +400,7 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let (source, into) = clone_target_and_source(&call.params, call.route.dialect);
     let into = validate_namespace(Some(into.ok_or(Error::missing_parameter(name))?))?;
-    let target = ImportTarget {
-        confirmed_keys: Arc::new(parse_confirmed_keys(&call.params)?),
-        ..parse_import_target(&call, into)?
-    };
+    let target = parse_import_target(&call, into)?;
     let dialect = call.route.dialect;
     let chosen: Vec<ClonedConfigJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(

@@ -1,7 +1,7 @@
 //! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
 //! an emergency change. A second route plans the rollback of a config.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +12,7 @@ use crate::form::parse_optional_number;
 use crate::handler_output::HandlerOutput;
 use crate::release_options::{ReleaseParams, with_release_options};
 use crate::routes::Call;
+use domain::api::promotion::BaseMarks;
 use domain::api::releases::RollbackParams;
 use domain::config::push::SeenVersion;
 use domain::config::rollback::RollbackPlan;
@@ -21,6 +22,7 @@ use engine::error::{Error, Result};
 use rnacos_service::Caller;
 use rnacos_service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
 use rnacos_service::config::gray_steps::GrayStepResult;
+use rnacos_service::config::marks::check_base_marks;
 use rnacos_service::release::{Release, ReleaseResult};
 use rnacos_service::undo::{UndoResult, UndoTarget};
 
@@ -78,6 +80,9 @@ pub(super) struct NamespacedChangeJson {
     /// In a push: the version that the directory has pulled.
     #[serde(default)]
     seen: Option<SeenVersion>,
+    /// In a planned copy: the environment-specific keys that must still apply.
+    #[serde(default, rename = "baseMarks")]
+    base_marks: Option<BaseMarks>,
     #[serde(flatten)]
     change: ChangeJson,
 }
@@ -111,6 +116,10 @@ pub(super) fn build_release(
     caller: &Caller,
 ) -> Result<Release> {
     Release::check_change_count(changes.len())?;
+    for marks in BTreeSet::from_iter(changes.iter().filter_map(|change| change.base_marks.as_ref())) {
+        check_base_marks(&call.services.configs, marks)?;
+    }
+
     let mut release = Release::default();
     for NamespacedChangeJson {
         namespace, change, ..

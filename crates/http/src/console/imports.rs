@@ -12,6 +12,7 @@ use migration::report::ImportResultsJson;
 use serde::Serialize;
 
 use super::registry_sync::parse_registry;
+use crate::config::import_export::parse_key_list;
 use crate::extension_routes::{Context, extension_routes, parameters};
 use crate::handler_output::HandlerOutput;
 use crate::release_options::with_release_options;
@@ -23,6 +24,7 @@ use domain::model::Reason;
 use engine::error::{Error, Result};
 use migration::inventory::Inventory;
 use migration::notice::Topic;
+use rnacos_service::config::copies::confirmations;
 use rnacos_service::{Caller, api_code};
 use rnacos_sync::WithMigration as _;
 use rnacos_sync::imports::{ImportOptions, ImportSource, JobStatus};
@@ -58,6 +60,8 @@ parameters! {
         Optional source "source": String,
         /// The revision of the base before the source was read. Items synced later are kept.
         Optional since "since": Option<Text<u64>>,
+        /// Without `source`: the environment-specific keys that the configs may change, as a JSON array.
+        Optional confirmed_keys "confirmedKeys": String,
     }
 
     #[expect(dead_code, reason = "the file is taken from the request, which may have stored it on disk")]
@@ -96,6 +100,7 @@ fn import(call: Call<'_>, params: ImportParams) -> Result<HandlerOutput> {
     let since = params.since.as_deref().map(str::parse).transpose();
     options.since =
         since.map_err(|_| Error::Invalid("the parameter since must be a log index".to_owned()))?;
+    options.confirmations = confirmations(&parse_key_list("confirmedKeys", &params.confirmed_keys)?, &[])?;
     let body = call.request.body.clone();
     let services = Arc::clone(call.services);
     let dialect = call.route.dialect;
@@ -177,6 +182,7 @@ fn parse_import_options(
         ignores_base: params.ignore_base,
         caller,
         accounts: Arc::default(),
+        confirmations: Arc::default(),
     })
 }
 

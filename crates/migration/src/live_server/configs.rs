@@ -68,6 +68,7 @@ impl ServerReader<'_> {
             history: Vec::new(),
             reported: self.reported,
             cleared: Vec::new(),
+            source_namespace: None,
             has_no_beta: gray_versions
                 .as_ref()
                 .is_some_and(|all| all.iter().all(|it| it.name != "beta")),

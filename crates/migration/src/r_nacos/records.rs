@@ -158,6 +158,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
         history: versions_to_history(row.versions, &attributes),
         has_no_beta: false,
         cleared: Vec::new(),
+        source_namespace: None,
         attributes,
     }))))
 }

@@ -50,6 +50,10 @@ pub struct CallerPermissions {
 }
 
 impl CallerPermissions {
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
     /// The permissions of `caller`.
     pub fn new(access: &Arc<Access>, caller: Caller) -> CallerPermissions {
         CallerPermissions {

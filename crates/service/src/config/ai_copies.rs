@@ -10,7 +10,6 @@ use domain::ai::entries::{EntryKind, EntryPart};
 use domain::ai::entry_copy::{EntryCopy, HeldConfigs};
 use domain::ai::promotion::{SummaryVersions, needs_registered_providers};
 use domain::ai::{agent, mcp};
-use domain::application_data::held_dubbo_configs;
 use domain::archive::{Archive, ConfigDescriptor};
 use domain::config::Entry;
 use domain::model::{ConfigKey, NamespaceId, Reason};
@@ -181,7 +180,7 @@ impl Configs {
         let target = target.clone();
         let bytes_max = self.settings.content_bytes_max;
         run_blocking(move || {
-            let mut held = held_dubbo_configs(&archive, &target);
+            let mut held = HeldConfigs::new();
             let mut copy = EntryCopy::new(&target);
             copy.add_archive(&mut archive, bytes_max, |about, content| {
                 held.extend(find_conflict(&state, &target, about, content));

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::Configs;
-use super::promotion::content_of;
 use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::application_data::is_internal_ai_config;
 use domain::config::{Entry, Query};
 use domain::model::{Md5, NamespaceId, Page, PageRequest};
 use engine::error::Result;
-use syntax::environment_keys::{Content, Marks, intended_differences, merge};
+use planner::content_of;
+use syntax::environment_keys::{Confirmed, Content, Marks, intended_differences, merge};
 
 /// Maximum number of namespaces in one comparison; a wider table would be unreadable.
 pub const ENVIRONMENTS_MAX: usize = 12;
@@ -118,9 +118,14 @@ impl EnvironmentMarks {
             contents.iter().enumerate().all(|(index, (from, source))| {
                 contents[index + 1..].iter().all(|(to, target)| {
                     source.text == target.text
-                        || merge(*source, Some(*target), &self.pairs[*from][*to], &[])
-                            .content
-                            .is_ok_and(|content| content == target.text)
+                        || merge(
+                            *source,
+                            Some(*target),
+                            &self.pairs[*from][*to],
+                            Confirmed::default(),
+                        )
+                        .content
+                        .is_ok_and(|content| content == target.text)
                 })
             })
         })
@@ -168,9 +173,12 @@ impl EnvironmentRow {
         let entries = cells.filter_map(|(position, cell)| Some((position, cell.as_deref()?)));
         let texts = entries.map(|(position, entry)| (position, entry, entry.text()));
         let texts = Vec::from_iter(texts);
-        let contents = texts
-            .iter()
-            .map(|(position, entry, text)| (*position, content_of(&entry.key, &entry.attributes, text)));
+        let contents = texts.iter().map(|(position, entry, text)| {
+            (
+                *position,
+                content_of(entry.key.data_id(), &entry.attributes, text),
+            )
+        });
         read(&Vec::from_iter(contents))
     }
 }

@@ -1,4 +1,4 @@
-//! Bulk export, import and cloning of configs.
+//! Imports zip files and clones configs, for the routes of Nacos.
 //!
 //! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
 //! release. A config that must not be overwritten is published on the condition that none exists, so a config that a
@@ -6,35 +6,38 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
-use std::io::{self, Write};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use serde::Serialize;
 
+use super::copies::{PlannedCopy, TargetReader, hold_error, plan_copy};
+use super::export::archive_metadata;
 use super::{ConfigWrite, Configs};
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::retry::retry_if_unwritten;
 use crate::release::{Release, ReleaseResult, ValidatedPublish};
-use domain::access::{Action, Resource, VisibilityFilter};
+use domain::access::{Action, Resource};
 use domain::ai::entries::restore_agent_tag;
 use domain::ai::mcp;
-use domain::api::promotion::check_verbatim_copy;
-use domain::application_data::ApplicationData;
-use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
+use domain::api::promotion::{PromotionAction, PromotionReason, Selection};
+use domain::archive::{Archive, ConfigDescriptor};
 use domain::config::batch::BatchStepPrecondition;
-use domain::config::{ConfigId, Entry, Query};
+use domain::config::{ConfigId, Entry};
 use domain::kinds::CopyOperation;
-use domain::model::{ConfigKey, NamespaceId, Reason, reserved_names};
+use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, Reason};
 use engine::error::{Error, Result};
-use syntax::environment_keys::Marks;
+use planner::{Confirmations, Copier, Incoming, Options, Version, plan_config};
 
 /// Number of configs that are written concurrently.
 const WRITE_CONCURRENCY: usize = 64;
 
 /// Size of the contents, in bytes, at which no more configs are added to those that are written concurrently.
 const WRITE_BATCH_BYTES: usize = 4 << 20;
+
+/// Size of the diffs, in bytes, at which no more are added to the result of a dry run.
+const RESULT_DIFF_BYTES: usize = 8 << 20;
 
 /// How existing configs are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,8 +71,8 @@ pub struct ImportTarget {
     pub policy: ImportConflictPolicy,
     /// Configs that are skipped regardless of the policy, each as `GROUP/DATA_ID`.
     pub excluded: HashSet<String>,
-    /// Environment-specific keys for which a clone may get the value of its source.
-    pub confirmed_keys: Arc<Marks>,
+    /// The environment-specific keys about which the user has decided.
+    pub confirmations: Arc<Confirmations>,
     /// The caller, including its release options.
     pub caller: Caller,
     /// The author to record if the caller is not authenticated.
@@ -80,6 +83,14 @@ impl ImportTarget {
     fn excludes(&self, config: &ConfigDescriptor) -> bool {
         self.excluded
             .contains(&format!("{}/{}", config.group, config.data_id))
+    }
+
+    fn options(&self, copier: Copier) -> Options {
+        Options {
+            copier,
+            only_new: self.policy != ImportConflictPolicy::Overwrite,
+            confirmations: vec![Arc::clone(&self.confirmations)],
+        }
     }
 
     /// ID of the release, once a config has been written.
@@ -103,6 +114,10 @@ pub struct ImportItem {
     /// The code of the error in `message`, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
+    /// In a dry run, the diff of the content, if the user may read the config. Long diffs are shortened, and a response
+    /// has at most 8 MiB of them.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub diff: String,
 }
 
 /// Result of an import.
@@ -126,95 +141,49 @@ pub struct TransferResult {
     pub not_copied: Vec<String>,
     /// The config changes collected so far for the proposal.
     proposed: Release,
+    /// Size of the diffs in `planned`.
+    diff_bytes: usize,
 }
 
-/// A config to write, with its content.
-type ConfigWithContent = (ConfigDescriptor, String);
+impl TransferResult {
+    fn add_planned(&mut self, about: &ConfigDescriptor, what: &str, diff: String) {
+        let mut item = import_item(about, Some(what.to_owned()));
+        if self.diff_bytes < RESULT_DIFF_BYTES {
+            self.diff_bytes += diff.len();
+            item.diff = diff;
+        }
+        self.planned.push(item);
+    }
+}
 
-/// A config to write, with the stored config of which it is a clone.
-type IncomingConfig = (ConfigWithContent, Option<Arc<Entry>>);
+/// A config to write, or why it cannot be read.
+type ReadConfig = std::result::Result<Incoming, String>;
 
 /// Import result for one config.
 enum ItemOutcome {
     /// Written, with an optional syntax warning.
     Written(Option<String>),
-    Planned(&'static str, Option<String>),
-    /// The config will be added to the proposal instead of being written.
-    Proposed(ValidatedPublish),
-    Exists,
+    Planned {
+        what: &'static str,
+        diff: String,
+        warning: Option<String>,
+    },
+    /// The config will be added to the proposal instead of being written. It comes with its diff.
+    Proposed(ValidatedPublish, String),
+    /// With the reason, unless the config exists or is excluded.
+    Skipped(Option<String>),
     Refused(Error),
 }
 
 impl Configs {
-    /// Writes an archive of the configs that match a query and that the client may see.
-    ///
-    /// # Errors
-    /// The writer fails, or reading from storage fails.
-    pub fn export(
-        &self,
-        query: &Query,
-        visible: &VisibilityFilter,
-        form: ManifestFormat,
-        into: impl Write,
-    ) -> io::Result<()> {
-        let mut writer = Writer::new(into, form);
-        writer.set_namespace(&query.namespace)?;
-        self.state
-            .try_for_each(query, visible, |entry| add_to_archive(&mut writer, &entry))?;
-        writer.finish()
-    }
-
-    /// Checks that the configs with these IDs can be exported to one file.
-    ///
-    /// # Errors
-    /// Two of the configs have the same name in different namespaces, which the file format cannot represent.
-    pub fn check_exportable(&self, ids: &[ConfigId]) -> Result<()> {
-        let mut names = HashSet::new();
-        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
-            let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
-            if let Some((group, data_id)) = names.replace(name) {
-                return Err(Error::Invalid(format!(
-                    "{data_id} in group {group} is selected in more than one namespace: export one namespace at a \
-                     time"
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    /// Writes an archive of the configs with these IDs. Unknown IDs are ignored.
-    ///
-    /// # Errors
-    /// Same as [`Configs::export`].
-    pub fn export_configs_by_id(
-        &self,
-        ids: &[ConfigId],
-        form: ManifestFormat,
-        into: impl Write,
-    ) -> io::Result<()> {
-        let mut writer = Writer::new(into, form);
-        let mut namespaces = BTreeSet::new();
-        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
-            namespaces.insert(entry.key.namespace_id());
-            add_to_archive(&mut writer, &entry)?;
-        }
-        if let Some(namespace) = namespaces.first().filter(|_| namespaces.len() == 1) {
-            writer.set_namespace(namespace)?;
-        }
-        writer.finish()
-    }
-
     /// Publishes the configs of a file.
     ///
     /// # Errors
-    /// The namespace does not exist, or has environment-specific keys and is not the archive's. Or a transient error has
-    /// stopped the import. Errors for individual configs are part of the result.
+    /// The namespace does not exist, or a transient error has stopped the import. Errors for individual configs are part
+    /// of the result.
     pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
-        if let Some(source) = archive.namespace() {
-            let keys = self.environment_keys(&target.namespace)?;
-            check_verbatim_copy(source, &target.namespace, !keys.is_empty()).map_err(Error::Invalid)?;
-        }
+        let source = archive.namespace().cloned();
         let (archive, held_back) = self.hold_back_from_archive(archive, &target.namespace).await?;
         let target = &self.begin_transfer(held_back.exclude_from(target)).await?;
         let configs = archive.configs();
@@ -223,7 +192,11 @@ impl Configs {
             unrecognized: archive.unrecognized_entries().to_vec(),
             ..TransferResult::default()
         };
-        let end = self.count_configs_to_write(&names, target, &mut result);
+        let options = target.options(Copier::ZipImport);
+        let without_contents = names
+            .iter()
+            .map(|about| (*about, archived_config(source.clone(), about, String::new())));
+        let end = self.count_configs_to_write(without_contents, target, &options, &mut result)?;
         let bytes_max = self.settings.content_bytes_max;
         let mut archive = archive;
         let mut begin = 0;
@@ -241,18 +214,18 @@ impl Configs {
 
             let batch_names = names.iter().skip(begin);
             begin += batch.len();
-            let batch = batch_names
-                .zip(batch)
-                .map(|(about, item)| (*about, item.map(|item| (item, None))));
-            let batch: Vec<_> = batch.collect();
-            self.write_batch(batch.into_iter(), target, &mut result).await?;
+            let batch = batch_names.zip(batch).map(|(listed, read)| {
+                let read = read.map(|(about, content)| archived_config(source.clone(), &about, content));
+                (*listed, read)
+            });
+            self.write_batch(batch.collect(), target, &options, &mut result)
+                .await?;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
     }
 
-    /// Copies configs to a namespace, optionally with a different group and Data ID. They get the same content as in a
-    /// [promotion](super::promotion), and fail where that would hold them back.
+    /// Copies configs to a namespace, optionally with a different group and Data ID.
     ///
     /// # Errors
     /// Same as [`Configs::import`].
@@ -284,29 +257,25 @@ impl Configs {
         let held_back = self.hold_back_from_clone(copies, &target.namespace);
         let target = &self.begin_transfer(held_back.exclude_from(target)).await?;
         let sources = BTreeSet::from_iter(origins);
-        let names: Vec<_> = items.iter().map(|(about, _)| about).collect();
         let mut not_copied = self.inheritance.own_configs_warnings(&sources);
         not_copied.extend(self.describe_uncloned_resources(sources).await?);
         let mut result = TransferResult {
             not_copied,
             ..TransferResult::default()
         };
-        let end = self.count_configs_to_write(&names, target, &mut result);
-        let mut remaining = items.iter().take(end);
+        let options = target.options(Copier::NacosClone);
+        let incoming = items
+            .iter()
+            .map(|(about, entry)| (about, cloned_config(about, entry, &target.namespace)));
+        let end = self.count_configs_to_write(incoming.clone(), target, &options, &mut result)?;
+        let mut remaining = incoming.take(end).map(|(about, incoming)| (about, Ok(incoming)));
         while remaining.len() > 0 {
-            let mut batch = Vec::new();
-            for (about, entry) in next_batch(&mut remaining, |(_, entry)| entry.content.len()) {
-                let content = relocated_content(about, entry, &target.namespace).into_owned();
-                let kind = ApplicationData::of(entry.key.group(), entry.key.data_id(), &entry.attributes);
-                let original = (kind != Some(ApplicationData::AiEntry)).then(|| Arc::clone(entry));
-                let mut copy = about.clone();
-                // As in Nacos, the tags of an existing config stay.
-                if let Some(existing) = self.state.get(&target_key(about, target)) {
-                    copy.attributes.tags.clone_from(&existing.attributes.tags);
-                }
-                batch.push((about, Ok(((copy, content), original))));
-            }
-            self.write_batch(batch.into_iter(), target, &mut result).await?;
+            let batch = next_batch(&mut remaining, |(_, incoming): &(_, ReadConfig)| {
+                incoming
+                    .as_ref()
+                    .map_or(0, |incoming| incoming.version.content.len())
+            });
+            self.write_batch(batch, target, &options, &mut result).await?;
         }
         held_back.explain(&mut result);
         self.open_proposal_if_requested(result, target).await
@@ -350,39 +319,51 @@ impl Configs {
     }
 
     /// Number of configs to write: all, unless the policy is to stop at the first existing config.
-    fn count_configs_to_write(
+    fn count_configs_to_write<'a>(
         &self,
-        names: &[&ConfigDescriptor],
+        mut configs: impl ExactSizeIterator<Item = (&'a ConfigDescriptor, Incoming)>,
         target: &ImportTarget,
+        options: &Options,
         result: &mut TransferResult,
-    ) -> usize {
-        let exists = |config: &&ConfigDescriptor| {
-            !target.excludes(config) && self.state.get(&target_key(config, target)).is_some()
-        };
+    ) -> Result<usize> {
+        let count = configs.len();
         if target.policy != ImportConflictPolicy::Abort {
-            return names.len();
+            return Ok(count);
         }
-        let Some(first) = names.iter().position(exists) else {
-            return names.len();
-        };
-        let mut rest = names.iter().skip(first).map(|about| import_item(about, None));
-        result.failed.extend(rest.next());
-        result.skipped.extend(rest);
-        first
+
+        let mut targets = TargetReader::new(self, &target.caller, options.copier);
+        while let Some((about, incoming)) = configs.next() {
+            let key = target_key(about, target);
+            if target.excludes(about) || self.state.get(&key).is_none() {
+                continue;
+            }
+            // A config that is skipped for another reason stops nothing.
+            let plan = plan_config(&incoming, &targets.read(&incoming, key)?, options);
+            if plan.item.reason == Some(PromotionReason::Exists) {
+                let first = count - configs.len() - 1;
+                result.failed.push(import_item(about, None));
+                result
+                    .skipped
+                    .extend(configs.map(|(about, _)| import_item(about, None)));
+                return Ok(first);
+            }
+        }
+        Ok(count)
     }
 
-    async fn write_batch<'a>(
+    async fn write_batch(
         &self,
-        some: impl Iterator<Item = (&'a ConfigDescriptor, std::result::Result<IncomingConfig, String>)>,
+        batch: Vec<(&ConfigDescriptor, ReadConfig)>,
         target: &ImportTarget,
+        options: &Options,
         result: &mut TransferResult,
     ) -> Result<()> {
-        let written = some.map(|(about, item)| async move {
-            let came = match item {
-                Ok(item) => self.import_one_config(item, target).await,
-                Err(reason) => ItemOutcome::Refused(Error::Invalid(reason)),
+        let written = batch.into_iter().map(|(about, read)| async move {
+            let outcome = match read {
+                Ok(incoming) => self.import_one_config(about, incoming, target, options).await,
+                Err(reason) => Err(Error::Invalid(reason)),
             };
-            (about, came)
+            (about, outcome.unwrap_or_else(ItemOutcome::Refused))
         });
         let mut interruption = None;
         for (about, came) in join_all(written).await {
@@ -393,20 +374,18 @@ impl Configs {
                         .warned
                         .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
-                ItemOutcome::Planned(what, warning) => {
+                ItemOutcome::Planned { what, diff, warning } => {
                     result.written += 1;
-                    result.planned.push(import_item(about, Some(what.to_owned())));
+                    result.add_planned(about, what, diff);
                     result
                         .warned
                         .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
-                ItemOutcome::Proposed(publication) => {
-                    result
-                        .planned
-                        .push(import_item(about, Some("propose".to_owned())));
+                ItemOutcome::Proposed(publication, diff) => {
+                    result.add_planned(about, "propose", diff);
                     result.proposed.publish(publication);
                 }
-                ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
+                ItemOutcome::Skipped(reason) => result.skipped.push(import_item(about, reason)),
                 ItemOutcome::Refused(error) if error.is_transient() => interruption = Some(error),
                 ItemOutcome::Refused(error) => result.failed.push(ImportItem {
                     reason: error.reason(),
@@ -424,73 +403,109 @@ impl Configs {
         }
     }
 
+    /// `about` has the name of the copy.
     async fn import_one_config(
         &self,
-        ((mut about, mut content), original): IncomingConfig,
+        about: &ConfigDescriptor,
+        incoming: Incoming,
         target: &ImportTarget,
-    ) -> ItemOutcome {
-        let key = target_key(&about, target);
-        let old = self.state.get(&key);
-        if let Some(old) = &old {
-            about.keep_omitted_attributes(&old.attributes);
+        options: &Options,
+    ) -> Result<ItemOutcome> {
+        if target.excludes(about) {
+            return Ok(ItemOutcome::Skipped(None));
         }
-        restore_agent_tag(&mut about, &content);
-        let overwrites = target.policy == ImportConflictPolicy::Overwrite;
-        if target.excludes(&about) || !overwrites && old.is_some() {
-            return ItemOutcome::Exists;
-        }
-        if !overwrites && self.differs_from_inherited(&key, content.as_bytes()) {
-            if target.policy == ImportConflictPolicy::Skip {
-                return ItemOutcome::Exists;
-            }
-            return ItemOutcome::Refused(Error::Conflict(
-                "the namespace inherits this config with other content: use the policy OVERWRITE to override it"
-                    .to_owned(),
-            ));
-        }
+        let planned = plan_copy(self, &target.caller, incoming, target_key(about, target), options).await?;
+        let Some(result) = &planned.plan.result else {
+            return outcome_without_write(&planned, target);
+        };
+
+        let text = result.text();
+        let relocated = mcp::relocate_config_content(&about.group, &text, None, &target.namespace);
+        let content = relocated.map_or(text, Cow::Owned);
+        let mut copy = ConfigDescriptor::for_export(
+            &about.group,
+            &about.data_id,
+            Attributes::clone(&result.attributes),
+        );
+        restore_agent_tag(&mut copy, &content);
 
         let routing = &target.caller.release_options;
-        // The content of a clone depends on the version that it replaces.
-        let is_unconditional = overwrites && original.is_none() && routing.proposal.is_none();
-        if let Some(original) = original {
-            let confirmed = Arc::clone(&target.confirmed_keys);
-            let cloned = self.cloned_content(original, key.clone(), old.clone(), confirmed);
-            content = match cloned.await {
-                Ok(cloned) => cloned,
-                Err(error) => return ItemOutcome::Refused(error),
-            };
-        }
-        let content =
-            mcp::relocate_config_content(&about.group, &content, None, &target.namespace).unwrap_or(content);
-        let what = match &old {
-            None => "create",
-            Some(old) if *old.content == *content.as_bytes() && *old.attributes == about.attributes => {
-                "same content"
-            }
-            Some(_) => "overwrite",
-        };
+        let has_marks = planned.target.marks.names().next().is_some();
+        // Otherwise, the plan depends on the version that it replaces.
+        let is_unconditional = options.copier == Copier::ZipImport
+            && !options.only_new
+            && !has_marks
+            && routing.proposal.is_none();
         let write = ConfigWrite {
-            expected: match &old {
+            expected: match &planned.target.stored {
                 _ if is_unconditional => BatchStepPrecondition::Any,
-                Some(old) => BatchStepPrecondition::Content(old.md5),
+                Some(stored) => BatchStepPrecondition::Content(Md5::of(&stored.content)),
                 None => BatchStepPrecondition::Absent,
             },
             source_user: &target.source_user,
-            ..ConfigWrite::new(&key, content.into(), &about.attributes)
+            ..ConfigWrite::new(&planned.target.key, content, &copy.attributes)
         };
-        let publication = match self.prepare_write(write, &target.caller) {
-            Ok(publication) => publication,
-            Err(error) => return ItemOutcome::Refused(error),
-        };
+        let publication = self.prepare_write(write, &target.caller)?;
         if routing.proposal.is_some() {
-            return ItemOutcome::Proposed(publication);
+            return Ok(ItemOutcome::Proposed(publication, planned.diff));
         }
+
         match retry_if_unwritten(|| self.publish(publication.clone(), &target.caller)).await {
-            Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
-            Ok(warning) => ItemOutcome::Written(warning),
-            Err(Error::CasMismatch) if !overwrites => ItemOutcome::Exists,
-            Err(error) => ItemOutcome::Refused(error),
+            Ok(warning) if routing.is_dry_run => Ok(ItemOutcome::Planned {
+                what: match planned.plan.item.action {
+                    PromotionAction::Create => "create",
+                    PromotionAction::Unchanged => "same content",
+                    _ => "overwrite",
+                },
+                diff: planned.diff,
+                warning,
+            }),
+            Err(Error::CasMismatch) if options.only_new => Ok(ItemOutcome::Skipped(None)),
+            written => written.map(ItemOutcome::Written),
         }
+    }
+}
+
+/// Reports a config that the plan skips or holds back, as the routes of Nacos do.
+fn outcome_without_write(planned: &PlannedCopy, target: &ImportTarget) -> Result<ItemOutcome> {
+    let item = &planned.plan.item;
+    if item.action == PromotionAction::Hold {
+        return Err(hold_error(item, &target.namespace));
+    }
+    if item.reason != Some(PromotionReason::Exists) {
+        return Ok(ItemOutcome::Skipped(Some(
+            item.explain(target.namespace.as_public_str()),
+        )));
+    }
+    if target.policy == ImportConflictPolicy::Abort && planned.target.stored.is_none() {
+        return Err(Error::Conflict(
+            "the namespace inherits this config with other content: use the policy OVERWRITE to override it"
+                .to_owned(),
+        ));
+    }
+    Ok(ItemOutcome::Skipped(None))
+}
+
+fn archived_config(namespace: Option<NamespaceId>, about: &ConfigDescriptor, content: String) -> Incoming {
+    Incoming {
+        namespace,
+        group: about.group.clone(),
+        data_id: about.data_id.clone(),
+        version: Version::new(content, about.attributes.clone()),
+        cleared: about.cleared_attributes(),
+        selection: Selection::All,
+    }
+}
+
+/// The stored config `entry`, for its copy `about` in the namespace `target`.
+fn cloned_config(about: &ConfigDescriptor, entry: &Entry, target: &NamespaceId) -> Incoming {
+    let mut version = Version::from(entry);
+    if let Cow::Owned(relocated) = relocated_content(about, entry, target) {
+        version.content = relocated.into();
+    }
+    Incoming {
+        cleared: about.cleared_attributes(),
+        ..Incoming::new(&entry.key, version, Selection::Name)
     }
 }
 
@@ -516,21 +531,6 @@ fn relocated_content<'a>(about: &ConfigDescriptor, entry: &'a Entry, target: &Na
     relocated.map_or(content, Cow::Owned)
 }
 
-/// Adds a config to an archive. A config whose group or Data ID denotes a directory is skipped, because it would be
-/// extracted outside the target directory.
-fn add_to_archive(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
-    let is_folder = [entry.key.group(), entry.key.data_id()].map(reserved_names::is_dot_segment);
-    if is_folder.contains(&true) {
-        return Ok(());
-    }
-    writer.add(&archive_metadata(entry), &entry.content)
-}
-
-fn archive_metadata(entry: &Entry) -> ConfigDescriptor {
-    let attributes = entry.attributes.as_ref().clone();
-    ConfigDescriptor::for_export(entry.key.group(), entry.key.data_id(), attributes)
-}
-
 fn target_key(about: &ConfigDescriptor, target: &ImportTarget) -> ConfigKey {
     ConfigKey::new(&target.namespace, &about.group, &about.data_id)
 }
@@ -541,5 +541,6 @@ fn import_item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem 
         group: about.group.clone(),
         message,
         reason: None,
+        diff: String::new(),
     }
 }

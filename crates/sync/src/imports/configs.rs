@@ -5,6 +5,7 @@ use migration::item::{
     Config, ConfigHistoryEntry, GrayVersionItem, ItemName, Operation, ReportedAttributes, is_import_message,
 };
 
+use super::file_configs::PlannedStep;
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::follow::SyncDependencies;
 use domain::config::batch::BatchStepPrecondition;
@@ -85,7 +86,14 @@ impl SyncDependencies {
         let wanted = wanted.to_stored_attributes(&it.name.name);
         let here = here.map(|entry| entry.md5).zip(known);
         let differences = describe_differences(here, &it.content, &Attributes::from(&wanted));
-        let outcome = match options.decide_step(differences) {
+        let planned = match options.registry {
+            Some(_) => PlannedStep::from(options.decide_step(differences)),
+            None => {
+                self.plan_file_config(&it, &key, &wanted, differences, options)
+                    .await?
+            }
+        };
+        let outcome = match planned.step {
             ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
@@ -102,7 +110,7 @@ impl SyncDependencies {
         }
         let history = std::mem::take(&mut it.history);
         let write = ConfigWrite {
-            expected: precondition(outcome),
+            expected: planned.expected.unwrap_or(precondition(outcome)),
             message: &options.message,
             ..ConfigWrite::new(&key, it.content.as_str().into(), &wanted)
         };
@@ -112,7 +120,10 @@ impl SyncDependencies {
             .map(|change| to_imported_change(change, &it.name.name));
         let publication = publication.with_history(earlier.collect());
         notes.extend(self.publish_imported(publication, options).await?);
-        Ok(ItemImportResult::new(outcome, notes.join("; ")))
+        Ok(ItemImportResult {
+            diff: planned.diff,
+            ..ItemImportResult::new(outcome, notes.join("; "))
+        })
     }
 
     pub(super) async fn import_gray_version(

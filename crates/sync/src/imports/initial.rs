@@ -126,6 +126,7 @@ pub(super) fn initial_options(source: &ImportSource) -> ImportOptions {
         ignores_base: false,
         caller: local_caller(),
         accounts: Arc::default(),
+        confirmations: Arc::default(),
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ai::promotion::name_pattern;
 use crate::config::plan::DesiredConfig;
 use client::{Client, ClientError, Config, ListedConfig, Result};
 use domain::ai::entries::{EntryId, EntryKind, EntryPart, own_addresses};
 use domain::ai::promotion::{SummaryVersions, needs_registered_providers};
 use domain::ai::{agent, mcp};
+use domain::config::Pattern;
 use domain::model::NamespaceId;
 
 /// The summary of an entry in one namespace.
@@ -141,7 +141,7 @@ pub(crate) async fn configs_of_matching_entries(
     namespace: &str,
     pattern: &str,
 ) -> Result<Vec<ListedConfig>> {
-    let wanted = name_pattern(pattern);
+    let wanted = Pattern::contains_or_blur(pattern);
     let mut found = Vec::new();
     for kind in EntryKind::ALL {
         let summaries = read_summaries(client, namespace, kind).await?;

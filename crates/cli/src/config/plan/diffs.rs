@@ -1,15 +1,12 @@
-//! The unified diffs from the configs of a namespace to the files of a directory.
+//! The unified diffs from the configs of a namespace to the files of a directory, or to their copies.
 
 use std::path::Path;
 
 use super::{DesiredConfig, PublishPlan};
-use crate::config::diff::labeled_diff;
 use crate::{Context, Failure};
 use client::{Attributes, Config};
 use engine::terminal::escape_lines;
-
-/// The name in the header of a diff for a config or a file that does not exist.
-const MISSING_FILE_LABEL: &str = "/dev/null";
+use planner::diff::{CONTEXT_LINES, MISSING_LABEL, labeled_diff};
 
 impl PublishPlan {
     /// Computes the diff of each change, or only of those with a conflict.
@@ -30,7 +27,7 @@ impl PublishPlan {
 
         for config in self.new.iter().filter(|config| is_wanted(&config.name())) {
             let (_, file) = labels(&config.name());
-            let diff = labeled_diff((MISSING_FILE_LABEL, ""), (&file, &config.content));
+            let diff = labeled_diff((MISSING_LABEL, ""), (&file, &config.content), CONTEXT_LINES);
             self.diffs.insert(config.name(), diff);
         }
         for change in self
@@ -42,7 +39,7 @@ impl PublishPlan {
             let key = (namespace, desired.group.as_str(), desired.data_id.as_str());
             let current = context.client.get_config(key).await?.unwrap_or_default();
             let (config, file) = labels(&desired.name());
-            let diff = match update_diff((&config, &current), (&file, desired)) {
+            let diff = match update_diff((&config, &current), (&file, desired), CONTEXT_LINES) {
                 diff if diff.is_empty() => format!("{config}: {}\n", change.note),
                 diff => diff,
             };
@@ -54,7 +51,7 @@ impl PublishPlan {
                 let key = (namespace, config.group.as_str(), config.data_id.as_str());
                 let current = context.client.get_config(key).await?.unwrap_or_default();
                 let (config, _) = labels(&name);
-                let diff = labeled_diff((&config, &current.content), (MISSING_FILE_LABEL, ""));
+                let diff = labeled_diff((&config, &current.content), (MISSING_LABEL, ""), CONTEXT_LINES);
                 self.diffs.insert(name, diff);
             }
         }
@@ -68,8 +65,16 @@ impl PublishPlan {
 }
 
 /// The diff of the content, followed by that of the attributes.
-fn update_diff((config, current): (&str, &Config), (file, desired): (&str, &DesiredConfig)) -> String {
-    let content = labeled_diff((config, &current.content), (file, &desired.content));
+pub(super) fn update_diff(
+    (config, current): (&str, &Config),
+    (file, desired): (&str, &DesiredConfig),
+    context_lines: usize,
+) -> String {
+    let content = labeled_diff(
+        (config, &current.content),
+        (file, &desired.content),
+        context_lines,
+    );
     let new_attributes = desired.resulting_attributes(&current.attributes);
     let attributes = labeled_diff(
         (
@@ -77,6 +82,7 @@ fn update_diff((config, current): (&str, &Config), (file, desired): (&str, &Desi
             &attribute_lines(&current.attributes),
         ),
         (&format!("{file} (attributes)"), &attribute_lines(&new_attributes)),
+        context_lines,
     );
     content + &attributes
 }

@@ -6,6 +6,7 @@ use super::PublishPlan;
 use crate::Output;
 use crate::output::sanitize_line;
 use domain::config::push::PushConflict;
+use domain::model::format_date_time;
 
 /// Maximum length of a change message in a line of the plan, in characters.
 const MESSAGE_LENGTH_MAX: usize = 120;
@@ -188,6 +189,14 @@ impl PlannedChange {
 }
 
 impl LastChange {
+    pub(super) fn new(at_ms: i64, user: String, message: String) -> LastChange {
+        LastChange {
+            user,
+            at: format!("{} UTC", format_date_time(at_ms)),
+            message,
+        }
+    }
+
     fn describe(&self) -> String {
         let mut text = format!("last changed {}", self.at);
         if !self.user.is_empty() {

@@ -12,6 +12,8 @@ use domain::model::{ConfigKey, Md5, NamespaceId, validate};
 
 /// A plan as the user sees it.
 struct PlanReport {
+    /// The diffs of a copy, unless the user has already seen them.
+    preview: String,
     /// One line for each change, followed by the counts.
     text: String,
     document: PlanDocument,
@@ -21,7 +23,9 @@ struct PlanReport {
 
 impl PlanReport {
     fn output(&self, context: &Context, released: &ReleaseResult, options: &ReleaseOptions) -> Output {
-        let mut output = release_summary(context, self.text.clone(), released, options);
+        // In JSON, each change has its own diff.
+        let preview = if context.json { "" } else { &self.preview };
+        let mut output = release_summary(context, format!("{preview}{}", self.text), released, options);
         self.document.add_to(&mut output);
         output.with_failure_exit_code(self.is_partial)
     }
@@ -99,7 +103,10 @@ pub(super) async fn execute_plan(
             checked.warnings.iter().for_each(crate::output::warn);
         }
     }
-    context.confirm_changes(&report.text, options.yes)?;
+    if context.asks_first(options.yes) {
+        let preview = std::mem::take(&mut report.preview);
+        context.confirm_changes(&(preview + &report.text), options.yes)?;
+    }
     if is_new_namespace {
         context.client.create_namespace(namespace, namespace, "").await?;
     }
@@ -128,6 +135,7 @@ impl PublishPlan {
             text.push_str(&format!("; clients receive the changes in {batch_count} batches"));
         }
         PlanReport {
+            preview: self.preview.clone(),
             text,
             document,
             is_partial: !self.skipped.is_empty(),

@@ -3,7 +3,6 @@
 use super::{LastChange, PublishPlan};
 use crate::{Context, Failure};
 use client::{ClientError, Version};
-use domain::model::format_date_time;
 
 impl PublishPlan {
     pub(super) async fn find_overwritten_changes(
@@ -19,6 +18,10 @@ impl PublishPlan {
         let recreated = recreated.map(|config| (config.group.as_str(), config.data_id.as_str()));
 
         for (group, data_id) in existing.chain(recreated) {
+            let name = format!("{group}/{data_id}");
+            if self.overwritten.contains_key(&name) {
+                continue;
+            }
             let key = (namespace, group, data_id);
             let change = match context.client.newest_stable_change(key).await {
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -26,7 +29,6 @@ impl PublishPlan {
                 change => change.ok().flatten(),
             };
             if let Some(change) = change {
-                let name = format!("{group}/{data_id}");
                 self.overwritten.insert(name, to_last_change(change));
             }
         }
@@ -35,12 +37,12 @@ impl PublishPlan {
 }
 
 fn to_last_change(change: Version) -> LastChange {
-    LastChange {
-        at: match change.at.parse() {
-            Ok(at_ms) => format!("{} UTC", format_date_time(at_ms)),
-            Err(_) => change.at,
+    match change.at.parse() {
+        Ok(at_ms) => LastChange::new(at_ms, change.user, change.message),
+        Err(_) => LastChange {
+            at: change.at,
+            user: change.user,
+            message: change.message,
         },
-        user: change.user,
-        message: change.message,
     }
 }

@@ -135,6 +135,10 @@ impl ReleaseBatch<'_> {
     ) -> client::Result<Option<ReleaseResult>> {
         let mut prepared: Vec<(&DesiredConfig, Option<Config>, Attributes)> = Vec::new();
         for (config, listed) in &self.published {
+            if config.planned.is_some() {
+                prepared.push((config, None, config.attributes.clone()));
+                continue;
+            }
             let result = prepare_publish(context, namespace, config, *listed).await;
             let (current, attributes) = result.map_err(|error| with_config_name(&config.name(), error))?;
             prepared.push((config, current, attributes));
@@ -151,7 +155,10 @@ impl ReleaseBatch<'_> {
                 message,
                 condition,
             };
-            ConfigChange::publish(&config.group, &config.data_id, new)
+            ConfigChange {
+                planned: config.planned.as_deref(),
+                ..ConfigChange::publish(&config.group, &config.data_id, new)
+            }
         });
         let deleted = self.deleted.iter();
         let deleted =

@@ -1,30 +1,28 @@
 //! The configs that a promotion request selects.
 
-use std::collections::HashSet;
+use std::sync::Arc;
 
 use crate::access::CallerPermissions;
+use crate::config::copies::confirmations;
 use crate::config::{Configs, RawConfigName};
 use domain::access::Kind;
-use domain::api::promotion::{PromotionRequest, SelectedConfig};
+use domain::api::promotion::{PromotionRequest, SelectedConfig, Selection};
 use domain::config::{Pattern, Query};
-use domain::model::{ConfigKey, NamespaceId};
+use domain::model::{ConfigKey, NamespaceId, validate};
 use engine::error::{Error, Result};
-use syntax::environment_keys::Marks;
+use planner::Confirmations;
+use planner::suffixes::{check_distinct, map_suffix};
 
 /// Maximum number of configs that a request names.
 const NAMED_CONFIGS_MAX: usize = 10_000;
-/// Maximum number of keys in one list of confirmations.
-const CONFIRMED_KEYS_MAX: usize = 1_000;
-/// Maximum length of a confirmed key, in bytes.
-const CONFIRMED_KEY_BYTES_MAX: usize = 4_096;
 
 /// A config to copy.
 pub(super) struct Selected {
     pub(super) source: ConfigKey,
     pub(super) target: ConfigKey,
-    /// Whether the request has its exact name.
-    pub(super) is_named: bool,
-    pub(super) confirmed: Marks,
+    pub(super) selection: Selection,
+    /// Those that apply only to this config.
+    pub(super) confirmations: Option<Arc<Confirmations>>,
 }
 
 impl Selected {
@@ -56,14 +54,18 @@ impl Configs {
     ) -> Result<SelectedPage> {
         let target = namespace_id(&request.target_namespace_id)?;
         let mut configs = match &request.configs {
-            Some(_) if !request.pattern.is_empty() => {
+            Some(_) if !request.pattern.is_empty() || request.map_suffix.is_some() => {
                 return Err(Error::Invalid(
-                    "a promotion cannot have both `configs` and `pattern`".to_owned(),
+                    "a promotion with `configs` cannot have `pattern` or `mapSuffix`".to_owned(),
                 ));
             }
             Some(named) => select_by_name(request, named)?,
             None => self.select_by_pattern(permissions, request, &target)?,
         };
+        if request.configs.is_some() || request.map_suffix.is_some() {
+            let targets = configs.iter().map(|selected| &selected.target);
+            check_distinct(targets.collect()).map_err(Error::Invalid)?;
+        }
         let total = configs.len();
 
         if let Some(cursor) = &request.cursor {
@@ -96,20 +98,25 @@ impl Configs {
         let visible = permissions.visibility_filter(Kind::Config, Some(&source))?;
         let pattern = &request.pattern;
         let query = Query {
-            data_id: if pattern.contains('*') {
-                Pattern::blur(pattern)
-            } else {
-                Pattern::contains(pattern)
-            },
+            data_id: Pattern::contains_or_blur(pattern),
             ..Query::all(source)
         };
+        let mapping = request.map_suffix.as_ref();
+        if let Some(mapping) = mapping {
+            validate::data_id(&mapping.from)
+                .and(validate::data_id(&mapping.to))
+                .map_err(|error| Error::Invalid(format!("invalid suffix: {error}")))?;
+        }
+
         let mut configs = Vec::new();
         self.state.for_each(&query, &visible, |entry| {
+            let source = &entry.key;
+            let is_named = source.data_id() == pattern;
             configs.push(Selected {
-                source: entry.key.clone(),
-                target: ConfigKey::new(target, entry.key.group(), entry.key.data_id()),
-                is_named: entry.key.data_id() == pattern,
-                confirmed: Marks::default(),
+                source: source.clone(),
+                target: ConfigKey::new(target, source.group(), &map_suffix(source.data_id(), mapping)),
+                selection: selection(request, is_named),
+                confirmations: None,
             });
         });
         Ok(configs)
@@ -122,7 +129,6 @@ fn select_by_name(request: &PromotionRequest, named: &[SelectedConfig]) -> Resul
             "a promotion can name at most {NAMED_CONFIGS_MAX} configs"
         )));
     }
-    let mut targets = HashSet::new();
     let selected = named.iter().map(|config| {
         let namespace = config
             .namespace_id
@@ -138,42 +144,29 @@ fn select_by_name(request: &PromotionRequest, named: &[SelectedConfig]) -> Resul
             group: config.target_group_name.as_deref().or(source.group),
             data_id: config.target_data_id.as_deref().or(source.data_id),
         };
-        let selected = Selected {
+        Ok(Selected {
             source: source.key()?,
             target: target.key()?,
-            is_named: true,
-            confirmed: confirmed_keys(&config.confirmed_keys)?,
-        };
-        if !targets.insert(selected.target.clone()) {
-            return Err(Error::Invalid(format!(
-                "several selected configs would become {}: select only one of them",
-                selected.cursor()
-            )));
-        }
-        Ok(selected)
+            selection: selection(request, true),
+            confirmations: Some(confirmations(&config.confirmed_keys, &config.kept_keys)?),
+        })
     });
     selected.collect()
 }
 
-fn namespace_id(id: &str) -> Result<NamespaceId> {
+fn selection(request: &PromotionRequest, is_named: bool) -> Selection {
+    if is_named && !request.skip_application_data {
+        Selection::Name
+    } else {
+        Selection::All
+    }
+}
+
+pub(super) fn namespace_id(id: &str) -> Result<NamespaceId> {
     let name = RawConfigName {
         namespace: Some(id),
         ..RawConfigName::default()
     };
     name.check_characters()?;
     Ok(NamespaceId::new(id))
-}
-
-/// Validates the keys that a user has confirmed.
-///
-/// # Errors
-/// A limit is exceeded, or a key is empty.
-pub fn confirmed_keys(keys: &[String]) -> Result<Marks> {
-    let is_invalid = |key: &String| key.is_empty() || key.len() > CONFIRMED_KEY_BYTES_MAX;
-    if keys.len() > CONFIRMED_KEYS_MAX || keys.iter().any(is_invalid) {
-        return Err(Error::Invalid(format!(
-            "at most {CONFIRMED_KEYS_MAX} keys of 1 to {CONFIRMED_KEY_BYTES_MAX} bytes can be confirmed"
-        )));
-    }
-    Ok(Marks::new(keys))
 }

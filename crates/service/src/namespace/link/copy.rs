@@ -5,14 +5,17 @@ use std::sync::Arc;
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::config::ConfigWrite;
+use crate::config::copies::TargetReader;
 use crate::namespace::settings::SettingsChange;
 use crate::release::{Origin, Release, config_display_name};
 use crate::service_layer::Services;
 use domain::api::links::{LinkChange, SourceChanges};
+use domain::api::promotion::Selection;
 use domain::config::Query;
 use domain::config::batch::BatchStepPrecondition;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
+use planner::{Copier, Incoming, plan_config};
 
 impl Services {
     /// Copies the configs that a namespace inherits into it, and then ends its link. If the copy fails, the link stays.
@@ -86,15 +89,24 @@ impl Services {
             count: inherited.len(),
             warnings: Vec::new(),
         };
+        let mut targets = TargetReader::new(&self.configs, caller, Copier::EndOfLink);
         for (key, entry) in &inherited {
-            let uses_secrets = !entry.attributes.secret_versions.is_empty();
+            let incoming = Incoming::new(&entry.key, entry.as_ref().into(), Selection::All);
+            let target = targets.read(&incoming, key.clone())?;
+            let plan = plan_config(&incoming, &target, &Copier::EndOfLink.into());
+            // Without the link, the applications of the child would lose a config that is left out.
+            let Some(result) = plan.result else {
+                let reason = plan.item.explain(id.as_public_str());
+                return Err(Error::Invalid(format!("{}: {reason}", config_display_name(key))));
+            };
+
+            let uses_secrets = result.uses_secrets();
             let message = format!("copied from namespace {}", entry.key.public_namespace());
             let write = ConfigWrite {
                 expected: BatchStepPrecondition::Absent,
                 message: &message,
-                ..ConfigWrite::new(key, entry.text(), &entry.attributes)
+                ..ConfigWrite::new(key, result.text(), &result.attributes)
             };
-
             let mut publish = self.configs.prepare_write(write, caller)?;
             if uses_secrets {
                 copy.warnings.push(format!(

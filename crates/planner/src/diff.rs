@@ -1,0 +1,63 @@
+//! Unified diffs, with which a plan shows its contents.
+
+use std::time::Duration;
+
+use similar::TextDiff;
+
+use crate::{ConfigPlan, Target};
+
+/// Number of unchanged lines around a change, as in `diff -u`.
+pub const CONTEXT_LINES: usize = 3;
+
+/// The name in the header of a diff for a config or a file that does not exist.
+pub const MISSING_LABEL: &str = "/dev/null";
+
+/// Time to search for the shortest diff, which is quadratic in the worst case. After it, the remaining lines are shown
+/// as replaced.
+const DIFF_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Size at which [`ConfigPlan::shortened_diff`] ends, in bytes.
+const SHORTENED_DIFF_BYTES_MAX: usize = 64 << 10;
+
+/// Returns the diff of two named contents in the format of `diff -u`; empty if they are equal.
+pub fn labeled_diff(
+    (old_name, before): (&str, &str),
+    (new_name, after): (&str, &str),
+    context_lines: usize,
+) -> String {
+    if before == after {
+        return String::new();
+    }
+    // As in `diff`, a carriage return alone does not end a line.
+    let old_lines: Vec<&str> = before.split_inclusive('\n').collect();
+    let new_lines: Vec<&str> = after.split_inclusive('\n').collect();
+    let diff = TextDiff::configure()
+        .timeout(DIFF_TIMEOUT)
+        .newline_terminated(true)
+        .diff_slices(&old_lines, &new_lines);
+    let mut unified = diff.unified_diff();
+    unified.context_radius(context_lines).header(old_name, new_name);
+    unified.to_string()
+}
+
+impl ConfigPlan {
+    /// The diff from the stored content to the result, for a response that has no room for both contents.
+    pub fn shortened_diff(&self, target: &Target) -> String {
+        let Some(result) = &self.result else {
+            return String::new();
+        };
+        let key = &target.key;
+        let name = format!("{}/{}/{}", key.public_namespace(), key.group(), key.data_id());
+        let (old_name, before) = match &target.stored {
+            Some(stored) => (name.as_str(), stored.text()),
+            None => (MISSING_LABEL, "".into()),
+        };
+
+        let mut diff = labeled_diff((old_name, &before), (&name, &result.text()), CONTEXT_LINES);
+        if diff.len() > SHORTENED_DIFF_BYTES_MAX {
+            diff.truncate(diff.floor_char_boundary(SHORTENED_DIFF_BYTES_MAX));
+            diff.push_str("\n\\ The rest of the diff is omitted\n");
+        }
+        diff
+    }
+}
