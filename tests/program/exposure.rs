@@ -32,7 +32,7 @@ impl Addresses {
 }
 
 /// Runs `start` with each setting and each kind of address. `without_setting` has the outcomes for loopback and for
-/// other addresses. The kinds of address run in parallel, because a restored node waits before it is ready.
+/// other addresses. The kinds of address run in parallel, because a starting node mostly waits.
 fn check(is_switched_on: bool, without_setting: [Outcome; 2], start: impl Fn(&str) -> Outcome + Sync) {
     let check_settings = &|addresses: Addresses| {
         for setting in SETTINGS {

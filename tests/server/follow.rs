@@ -18,7 +18,7 @@ use self::nacos::MockNacos;
 use support::cluster::Cluster;
 use support::http::request;
 use support::test_server::TestServer;
-use support::wait::{TEST_TIMEOUT, wait_until};
+use support::wait::{TEST_TIMEOUT, wait_until, watch_until};
 
 pub(crate) const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
 
@@ -202,7 +202,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     .await;
     assert_eq!(nacos.listed_instances("shop").len(), 3);
     assert_eq!(visible_instances(&server, "shop").await, all);
-    wait_until("beats keep the copy alive", async || {
+    watch_until("beats keep the copy alive", async || {
         send_ok(&server, "PUT", beat).await;
         assert_eq!(nacos.listed_instances("shop").len(), 3);
         nacos.heartbeat_count("10.0.0.1:1") >= 2
@@ -479,7 +479,7 @@ async fn sync_fails_over_before_synced_instances_expire() {
     cluster.take_node(leader).stop().await;
     let left = cluster.http_addresses();
     let beats = nacos.heartbeat_count("10.0.0.1:2");
-    wait_until("a successor keeps the copy alive", async || {
+    watch_until("a successor keeps the copy alive", async || {
         assert!(
             all_see(&left, &[1, 2]).await,
             "{:?}",

@@ -16,7 +16,7 @@ use support::cluster::Node;
 use support::grpc_client::{self, CallOutcome, Client, MessageReader, Stream};
 use support::http::{HttpResponse, exchange};
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
-use support::wait::{wait_until, with_timeout};
+use support::wait::{wait_until, with_timeout, watch_until};
 use tokio::net::{TcpSocket, TcpStream};
 
 const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
@@ -340,7 +340,7 @@ async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
         0,
         "a lone client"
     );
-    wait_until("the flood is delayed", async || {
+    watch_until("the flood is delayed", async || {
         let quiet = format!("GET {CONFIG_PATH}");
         let (_, answer) = tokio::join!(flood(), send_request_from_address(3, &server, &quiet));
         assert_eq!(answer.status, 404);

@@ -1,7 +1,5 @@
 //! Proposals and approval rules over HTTP.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
@@ -9,6 +7,7 @@ use engine::clock;
 use support::accounts::{access_token_for, create_user};
 use support::mock_ldap::MockLdapServer;
 use support::test_server::TestServer;
+use support::wait::wait_until;
 
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
 const APPROVAL_RULES_PATH: &str = "/v3/console/rnacos/approvals";
@@ -49,14 +48,10 @@ impl Client<'_> {
 
     /// Waits until a proposal satisfies `is_wanted`.
     async fn wait_for_proposal(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
-        let look = async {
-            while !is_wanted(&self.send_ok("GET", &format!("{PROPOSALS_PATH}?id={id}")).await[0]) {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(30), look)
-            .await
-            .expect("in time");
+        wait_until("the state of the proposal", async || {
+            is_wanted(&self.send_ok("GET", &format!("{PROPOSALS_PATH}?id={id}")).await[0])
+        })
+        .await;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::auth_server::TestServer;
 use support::process::{rnacos_command, run_and_capture_output};
+use support::wait::wait_until_blocking;
 
 #[test]
 fn undo_skips_publishes_that_changed_nothing() {
@@ -93,9 +94,7 @@ fn listeners_command_shows_watching_client() {
         .assert_exit(0, "has no listeners");
     std::thread::scope(|scope| {
         scope.spawn(|| server.run_ok("config watch a --count 1"));
-        while server.run_json("config listeners a")["current"] != 1 {
-            std::thread::sleep(std::time::Duration::from_millis(50));
-        }
+        wait_until_blocking("the listener", || server.run_json("config listeners a")["current"] == 1);
         let table = server.run_ok("config listeners a");
         server.run_ok("config put a two");
         assert!(table.contains("127.0.0.1") && table.contains("latest"), "{table}");

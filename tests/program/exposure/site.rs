@@ -120,7 +120,9 @@ impl Site {
     /// Returns the ready node, or its log if it has exited.
     pub(super) fn try_start(&self) -> Result<Node, String> {
         let node = Node::start(self.path(), "env", self.http);
+        // The probe of Kubernetes does not wait for the 15 s in which a restored node expects registrations.
         let readiness = request(node.http, "GET", "/nacos/v2/console/health/readiness");
+        let readiness = readiness.header("user-agent", "kube-probe/1.30");
         let exited = wait_until_blocking("the node is ready or has exited", || {
             let is_ready =
                 block_on(readiness.clone().try_send()).is_ok_and(|response| response.status == 200);

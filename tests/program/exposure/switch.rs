@@ -2,7 +2,7 @@
 
 use super::joining::{TOKEN, joiner, wait_for_voters};
 use super::site::{Outcome, SWITCH, Site};
-use support::wait::wait_until_blocking;
+use support::wait::{wait_until_blocking, watch_until_blocking};
 
 #[test]
 fn switch_needs_force_while_a_node_does_not_record_its_clients() {
@@ -40,7 +40,7 @@ fn node_that_depends_on_the_switch_never_serves_without_it() {
         "{refused:?}"
     );
     let unforced = format!("{SWITCH}?required=false");
-    wait_until_blocking("the refusal of another node", || {
+    watch_until_blocking("the refusal of another node", || {
         let refused = first.send_as_operator(&leader, "PUT", &unforced);
         assert_eq!(refused.status, 400, "{refused:?}");
         refused.body.contains("node 3 serves other machines only while")

@@ -9,7 +9,7 @@ use super::{SYNC_PATH, begin_sync, send_ok, start_sync, sync_status, visible_ins
 use support::cluster::Cluster;
 use support::http::request;
 use support::test_server::TestServer;
-use support::wait::wait_until;
+use support::wait::{wait_until, watch_until};
 
 const REGISTRATION: &str = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1";
 const HEARTBEAT: &str = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
@@ -36,7 +36,7 @@ async fn providers_outlast_the_loss_of_the_quorum() {
     for id in [2, 3] {
         cluster.take_node(id).stop().await;
     }
-    wait_until("a default timeout has passed", async || {
+    watch_until("a default timeout has passed", async || {
         assert!(
             both_sides_serve_both().await,
             "{:?}",
@@ -64,7 +64,7 @@ async fn providers_outlast_the_only_given_nacos_node() {
     wait_until("both providers are copied", &both_sides_serve_both).await;
 
     given_node.node().is_stopped = true;
-    wait_until("a default timeout has passed", async || {
+    watch_until("a default timeout has passed", async || {
         assert!(
             both_sides_serve_both().await,
             "{:?}",

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use support::ports::next_free_port;
 use support::process::{rnacos_command, run_with_input};
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
-use support::wait::wait_until;
+use support::wait::{wait_until, watch_until};
 
 use super::{create_chain, create_namespace, link, register, served_ports, unlink};
 use crate::follow::SYNC_PATH;
@@ -235,7 +235,7 @@ async fn replica_follows_links_and_copies_nothing_inherited_into_a_child() {
         .query(&[("copy", "true")])
         .await
         .assert_ok();
-    wait_until("the link has ended", async || {
+    watch_until("the link has ended", async || {
         assert_eq!(served_config(&replica, "ann").await.as_deref(), Some("shared"));
         listed_namespace(&replica, "ann").await["link"].is_null()
     })

@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, mpsc};
 
 use engine::local_command::{LocalCommand, LocalResponse};
-use harness::child_process::Child;
+use harness::child_process::{Child, last_log_lines};
 use harness::node::UNUSED_HEALTH_CHECK_PORT;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
@@ -201,15 +201,20 @@ impl Node {
         self.process.lock().expect("no panic")
     }
 
-    /// Waits until the server reports that it has caught up with a leader.
+    /// Asks whether the server has caught up with a leader. The error says why it is not ready.
+    pub fn check_readiness(&self) -> Result<(), String> {
+        let probe = request(self.http, "GET", "/nacos/v2/console/health/readiness");
+        let response = block_on(probe.try_send()).map_err(|error| error.to_string())?;
+        response.into_result().map(drop)
+    }
+
+    /// Waits until [`Node::check_readiness`] succeeds.
     pub fn wait_until_ready(&self) {
-        let readiness = request(self.http, "GET", "/nacos/v2/console/health/readiness");
-        let probe = || async {
-            let response = readiness.clone().try_send().await;
-            let body = response.map_or_else(|error| Err(error.to_string()), HttpResponse::into_result);
-            Ok(body.map(drop))
-        };
-        block_on(self.process().wait_until_ready(TEST_TIMEOUT, probe)).expect("a ready server");
+        wait_until_blocking("a ready server", || {
+            self.process().ensure_running().expect("a ready server");
+            self.check_readiness()
+                .map_err(|reason| (reason, last_log_lines(&self.process().output())))
+        });
     }
 
     /// See [`Node::wait_until_ready`].

@@ -1,7 +1,7 @@
 //! The decisions of operators about instances whose providers are in the remote registry.
 
 use super::{Migration, instance_request, served_metadata, served_ports, start_provider, wait_for_ports};
-use support::wait::wait_until_blocking;
+use support::wait::{wait_until_blocking, watch_until_blocking};
 
 const PERSISTENT: &str = "&ephemeral=false";
 
@@ -104,7 +104,7 @@ fn maintenance_of_a_persistent_instance_survives_a_reboot_in_the_remote_registry
     });
 
     instance_request(remote, "POST", 1, PERSISTENT);
-    wait_until_blocking("the maintenance is copied again", || {
+    watch_until_blocking("the maintenance is copied again", || {
         assert_eq!(served_ports(local), [2, 3]);
         served_ports(remote) == [2, 3]
     });

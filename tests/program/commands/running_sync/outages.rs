@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Migration, instance_request, served_metadata, served_ports, start_provider, wait_for_ports};
 use crate::commands::auth_server::TestServer;
 use support::process::Node;
-use support::wait::wait_until_blocking;
+use support::wait::{wait_until_blocking, watch_until_blocking};
 
 /// Longer than an instance with the default timeouts stays healthy.
 const OUTAGE: Duration = Duration::from_secs(22);
@@ -26,7 +26,7 @@ fn start_with_providers() -> Migration {
 
 fn assert_both_providers_stay(servers: &[&TestServer]) {
     let began = Instant::now();
-    wait_until_blocking("the end of the outage", || {
+    watch_until_blocking("the end of the outage", || {
         for server in servers {
             assert_eq!(served_ports(server), [1, 2], "after {:?}", began.elapsed());
         }
