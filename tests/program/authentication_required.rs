@@ -13,7 +13,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use self::anonymous::{STORED_CONTENT, open_grpc_requests, open_routes, route_responses};
-use domain::access::PasswordHash;
+use support::accounts::cheap_hash;
 use support::grpc_client::Client;
 use support::ports::next_free_port;
 use support::process::{
@@ -113,7 +113,7 @@ impl Site {
     }
 
     fn write_dump(&self, password: &str) {
-        let hash = PasswordHash::from_password(password).expect("a hash");
+        let hash = cheap_hash(password);
         let dump = format!(
             "INSERT INTO users (username, password, enabled) VALUES ('nacos', '{}', 1);\n\
              INSERT INTO roles (username, role) VALUES ('nacos', 'ROLE_ADMIN');\n\

@@ -96,7 +96,7 @@ fn socket_local_addresses(server: &Child) -> Vec<String> {
 #[test]
 fn administrator_in_a_dump_requires_no_login() {
     let project = ProjectDir::new();
-    let hash = domain::access::PasswordHash::from_password("unknown-to-the-developer").expect("a hash");
+    let hash = support::accounts::cheap_hash("unknown-to-the-developer");
     let dump = format!(
         "INSERT INTO users (username, password, enabled) VALUES ('nacos', '{}', 1);\n\
          INSERT INTO roles (username, role) VALUES ('nacos', 'ROLE_ADMIN');\n\

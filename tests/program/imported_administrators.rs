@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use domain::access::PasswordHash;
+use support::accounts::cheap_hash;
 use support::http::request;
 use support::process::{
     Node, combined_output, operator_command, rnacos_command, run_and_capture_output, run_successfully,
@@ -21,7 +21,7 @@ const INITIAL_DATA: &str = "RNACOS_INIT_DATA=nacos.sql";
 /// A directory with `nacos.sql`. The administrator `nacos` and the user `app` have the password `nacos`.
 fn directory_with_dump() -> TempDir {
     let directory = TempDir::new().expect("a directory");
-    let hash = PasswordHash::from_password("nacos").expect("a hash");
+    let hash = cheap_hash("nacos");
     let dump = format!(
         "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'dumped');\n\
          INSERT INTO users (username, password) VALUES ('nacos', '{0}'), ('app', '{0}');\n\
@@ -157,7 +157,7 @@ fn existing_user_with_public_password_gets_no_administrator_role() {
             let post = request(node.http_address(), "POST", "/nacos/v3/console/rnacos/import");
             post.json(json!([item])).send_blocking()
         };
-        let hash = PasswordHash::from_password("123456").expect("a hash");
+        let hash = cheap_hash("123456");
         import(json!({"item": "user", "user": "app", "password": hash.expose()})).assert_ok();
 
         let response = import(json!({"item": "role", "user": "app", "role": "ROLE_ADMIN"}));

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use domain::access::PasswordHash;
+use support::accounts::cheap_hash;
 use tempfile::TempDir;
 
 use super::auth_server::TestServer;
@@ -46,7 +46,7 @@ fn initial_data_is_imported_completely_and_only_once() {
     }
     write_dump(&format!(
         "INSERT users (username, password) VALUES ('ann', '{}'); INSERT roles (username, role) VALUES ('ann', 'ROLE_ADMIN');",
-        PasswordHash::from_password("old-password").unwrap().expose()
+        cheap_hash("old-password").expose()
     ));
     for content in ["dumped", "edited"] {
         let node = Node::start_with_command(command(), port, &home.path().join("log"));
@@ -84,7 +84,7 @@ fn publicly_known_password_replaces_no_other() {
     let import = |accounts: &[(&str, &str)]| {
         let mut dump = DUMP.to_owned();
         for (user, password) in accounts {
-            let hash = PasswordHash::from_password(password).unwrap();
+            let hash = cheap_hash(password);
             let values = format!("'{user}', '{}'", hash.expose());
             dump.push_str(&format!("INSERT users (username, password) VALUES ({values});"));
         }
@@ -103,7 +103,7 @@ fn publicly_known_password_replaces_no_other() {
 fn repeated_import_replaces_only_the_passwords_of_imports() {
     let server = TestServer::start();
     let import = |password: &str, flags: &str| {
-        let hash = PasswordHash::from_password(password).unwrap();
+        let hash = cheap_hash(password);
         let account = format!(
             "INSERT users (username, password) VALUES ('ann', '{}');",
             hash.expose()

@@ -2,7 +2,7 @@
 //! server stands in for Nacos.
 
 use super::auth_server::{PASSWORD, TestServer};
-use domain::access::PasswordHash;
+use support::accounts::cheap_hash;
 use support::wait::wait_until_blocking;
 
 /// A cluster that has imported from another one the configs `a` to `c`, and the role and permission of `ann`.
@@ -112,7 +112,7 @@ fn what_only_the_target_has_created_or_changed_is_listed_but_no_failure() {
 #[test]
 fn accounts_of_one_source_do_not_fail_the_import_of_another() {
     let server = TestServer::start();
-    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    let hash = cheap_hash(PASSWORD);
     let write_dump = |file: &str, user: &str, is_enabled: u8| {
         let dump = format!(
             "INSERT INTO config_info (data_id, group_id, content) VALUES ('{file}', 'g', 'x');\n\
@@ -137,7 +137,7 @@ fn accounts_of_one_source_do_not_fail_the_import_of_another() {
 #[test]
 fn import_does_not_claim_that_a_similar_source_has_deleted_what_it_never_had() {
     let server = TestServer::start();
-    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    let hash = cheap_hash(PASSWORD);
     let insert =
         "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'x'), ('b', 'g', 'x')";
     for (file, more_configs, user) in [("prod.sql", ", ('c', 'g', 'x')", "ann"), ("test.sql", "", "bob")] {

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use domain::test_timers;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -54,6 +55,7 @@ impl<'a> ServerFixture<'a> {
         }
         let mut command = Command::new(program);
         command.env_clear().current_dir(directory.path());
+        command.env(test_timers::VARIABLE, "1");
         let node = Node::start_with_command(command, http, &directory.path().join("log"));
         node.wait_until_ready();
         node.wait_for_feature_level();
@@ -74,6 +76,7 @@ impl<'a> ServerFixture<'a> {
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
             .env("EDITOR", "true")
+            .env(test_timers::VARIABLE, "1")
             .current_dir(self.directory.path());
         let input = input.map_or_else(Stdio::null, Stdio::from);
         run_with_stdin(command.args(line.split(' ')), input)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use domain::access::PasswordHash;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -40,6 +41,12 @@ pub async fn admin_token(server: &TestServer) -> String {
         }
     })
     .await
+}
+
+/// Hashes a password for a dump or an import, with the lowest cost. A server verifies an imported hash several times.
+pub fn cheap_hash(password: &str) -> PasswordHash {
+    domain::test_timers::enable();
+    PasswordHash::from_password(password).expect("a hash")
 }
 
 pub fn login_form(user: &str) -> String {

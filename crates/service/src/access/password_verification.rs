@@ -9,6 +9,7 @@ use sha2::Sha256;
 use tokio::sync::Semaphore;
 
 use domain::access::PasswordHash;
+use domain::test_timers;
 
 /// Maximum number of cached passwords. The cache is cleared when this is exceeded.
 const CACHED_PASSWORDS_MAX: usize = 10_000;
@@ -16,6 +17,8 @@ const CACHED_PASSWORDS_MAX: usize = 10_000;
 /// Hash of a random password. It is checked for unknown users, so that the response time does not reveal whether a user
 /// exists.
 const DUMMY_HASH: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+/// Replaces [`DUMMY_HASH`] in tests whose users have hashes of the lowest cost.
+const CHEAP_DUMMY_HASH: &str = "$2a$04$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
 
 /// Keyed hash of a password and the user's stored password hash. Neither can be recovered from it.
 pub(super) type PasswordFingerprint = [u8; 32];
@@ -64,7 +67,8 @@ impl PasswordVerifier {
             return true;
         }
         let exists = hash.is_some();
-        let hash = hash.unwrap_or_else(|| PasswordHash::from_stored_hash(DUMMY_HASH));
+        let dummy = test_timers::select(DUMMY_HASH, CHEAP_DUMMY_HASH);
+        let hash = hash.unwrap_or_else(|| PasswordHash::from_stored_hash(dummy));
         let of = hash.clone();
         let text = password.to_owned();
         let matches = engine::blocking::spawn_blocking(move || of.verify(&text))
