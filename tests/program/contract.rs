@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use self::observe::{CASES, help_of_all_commands, run_cases};
+use self::observe::{CASES, CURRENT_HELP, help_of_all_commands, run_cases};
 use support::process::binary_path;
 
 const RECORDED_RESULTS_PATH: &str = concat!(
@@ -48,15 +48,15 @@ fn is_compatible_result(now: &str, before: &str) -> bool {
     now == before || (before.contains(" json") && words(before).is_subset(&words(now)))
 }
 
-fn record_results(program: &Path) -> String {
+fn record_results(program: &Path, helps: &[(String, String)]) -> String {
     let [plain, json] = std::thread::scope(|scope| {
         [false, true]
             .map(|json| scope.spawn(move || run_cases(program, json)))
             .map(|run| run.join().expect("the cases run"))
     });
     let mut observed = plain + &json;
-    for (command, help) in help_of_all_commands(program) {
-        for (flag, default) in observe::parse_default_values(&help) {
+    for (command, help) in helps {
+        for (flag, default) in observe::parse_default_values(help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
     }
@@ -66,12 +66,13 @@ fn record_results(program: &Path) -> String {
 #[test]
 fn commands_keep_contract_of_previous_release() {
     if let Some(released) = std::env::var_os("RECORD_WITH") {
-        std::fs::write(RECORDED_RESULTS_PATH, record_results(Path::new(&released)))
-            .expect("the file is writable");
+        let released = Path::new(&released);
+        let results = record_results(released, &help_of_all_commands(released));
+        std::fs::write(RECORDED_RESULTS_PATH, results).expect("the file is writable");
     }
     let (recorded, observed) = (
         std::fs::read_to_string(RECORDED_RESULTS_PATH).expect("a recording"),
-        record_results(&binary_path()),
+        record_results(&binary_path(), &CURRENT_HELP),
     );
     let (recorded, observed) = (parse_results(&recorded), parse_results(&observed));
     let mut broken = String::new();
@@ -92,7 +93,7 @@ fn commands_keep_contract_of_previous_release() {
 
 #[test]
 fn every_command_has_contract_case_and_accepts_json_flag() {
-    for (command, help) in help_of_all_commands(&binary_path()) {
+    for (command, help) in CURRENT_HELP.iter() {
         if help.contains("\nCommands:") && command != "backup" {
             continue;
         }
@@ -101,7 +102,7 @@ fn every_command_has_contract_case_and_accepts_json_flag() {
             .any(|case| format!("{case} ").starts_with(&format!("{command} ")));
         assert!(has_case, "add `{command}` to contract/cases.txt");
         assert!(
-            help.contains("--json") || COMMANDS_WITHOUT_JSON.contains(&&*command),
+            help.contains("--json") || COMMANDS_WITHOUT_JSON.contains(&command.as_str()),
             "{command} lacks --json"
         );
     }
@@ -109,7 +110,7 @@ fn every_command_has_contract_case_and_accepts_json_flag() {
 
 #[test]
 fn help_fits_80_columns_and_has_no_markdown_links() {
-    for (command, _) in help_of_all_commands(&binary_path()) {
+    for (command, _) in CURRENT_HELP.iter() {
         let output = std::process::Command::new(binary_path())
             .env_clear()
             .env("COLUMNS", "80")

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
 
 use domain::test_timers;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use support::process::{Node, run_and_capture_output, run_with_stdin, write_file, write_settings};
+use support::process::{Node, binary_path, run_and_capture_output, run_with_stdin, write_file, write_settings};
 
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
@@ -183,6 +184,10 @@ fn collect_json_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>)
     };
     fields.insert(format!("{path}:{kind}"));
 }
+
+/// [`help_of_all_commands`] for the current binary. Several tests need it, and it runs a process for each command.
+pub(super) static CURRENT_HELP: LazyLock<Vec<(String, String)>> =
+    LazyLock::new(|| help_of_all_commands(&binary_path()));
 
 /// The help of each command and each group of commands.
 pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
