@@ -7,9 +7,13 @@ pub fn nearest_name<'a>(
     edits_max: usize,
 ) -> Option<&'a str> {
     let name = name.to_lowercase();
-    let distances = candidates
-        .into_iter()
-        .map(|it| (strsim::osa_distance(&name, &it.to_lowercase()), it));
+    let length = name.chars().count();
+    let distances = candidates.into_iter().filter_map(|candidate| {
+        let lowercase = candidate.to_lowercase();
+        // The distance takes quadratic time, and is at least the difference of the lengths.
+        let may_be_near = lowercase.chars().count().abs_diff(length) <= edits_max;
+        may_be_near.then(|| (strsim::osa_distance(&name, &lowercase), candidate))
+    });
     distances
         .min()
         .filter(|(edits, _)| *edits <= edits_max)
