@@ -5,12 +5,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use support::grpc_client::{self, CallOutcome, Client, Stream};
-use support::http::{encode_form, request};
+use support::http::request;
 use support::process::{Node, write_settings};
 
-const MEMORY_BYTES: u64 = 512 << 20;
+/// The time to fill a node is proportional to its memory. A full debug build of this size uses about 130 MiB.
+const MEMORY_MIB: u64 = 192;
+/// The memory of the node that gets the largest requests, whose budgets have a minimum size.
+const CONCURRENT_MEMORY_MIB: u64 = 512;
 const FULL_MESSAGE: &str = "this node has reached its instance limit";
-const BATCH_SIZE: usize = 20;
+const BATCH_SIZE: usize = 7;
 /// Keeps instances without heartbeats for longer than a test runs.
 const TIMEOUT_KEY: &str = "preserved.ip.delete.timeout";
 const TIMEOUT_MS: &str = "3600000";
@@ -33,6 +36,7 @@ enum Route {
 struct SmallNode {
     node: Node,
     grpc: SocketAddr,
+    memory_mib: u64,
     _dir: tempfile::TempDir,
 }
 
@@ -42,14 +46,15 @@ struct Provider {
 }
 
 impl SmallNode {
-    fn start() -> SmallNode {
+    fn start(memory_mib: u64) -> SmallNode {
         let dir = tempfile::tempdir().expect("a directory");
         // A debug build on a busy machine can need seconds to apply 10,000 fields.
-        let settings = "RNACOS_MEMORY=512MiB\nRNACOS_WRITE_TIMEOUT_MS=60000";
-        let (http, grpc) = write_settings(dir.path(), settings);
+        let settings = format!("RNACOS_MEMORY={memory_mib}MiB\nRNACOS_WRITE_TIMEOUT_MS=60000");
+        let (http, grpc) = write_settings(dir.path(), &settings);
         SmallNode {
             node: Node::start(dir.path(), "env", http).ready(),
             grpc: SocketAddr::from((Ipv4Addr::LOCALHOST, grpc)),
+            memory_mib,
             _dir: dir,
         }
     }
@@ -127,8 +132,10 @@ impl SmallNode {
         fields: &[(&str, &str)],
     ) -> Result<(), String> {
         let target = format!("/nacos/v1/ns/{path}?serviceName={service}&ip=10.0.0.1&port=80");
+        // No value has a character that a form must escape, and escapes are slow in a debug build.
+        let pairs = Vec::from_iter(fields.iter().map(|(name, value)| format!("{name}={value}")));
         let response = request(self.node.http, method, &target)
-            .form(&encode_form(fields))
+            .form(&pairs.join("&"))
             .await;
         response.into_result().map(drop)
     }
@@ -136,7 +143,7 @@ impl SmallNode {
     fn assert_within_memory(&self) -> u64 {
         let peak_bytes = self.node.peak_memory_bytes();
         assert!(
-            peak_bytes < MEMORY_BYTES,
+            peak_bytes < (self.memory_mib << 20),
             "the node has used {} MiB",
             peak_bytes >> 20
         );
@@ -191,7 +198,7 @@ fn batch_json(service: &str, count: usize, metadata: &str) -> String {
 
 async fn assert_routes_are_limited(routes: &[Route], metadata: &str) {
     for route in routes {
-        let node = SmallNode::start();
+        let node = SmallNode::start(MEMORY_MIB);
         let mut provider = node.connect().await;
         let accepted = node.fill(&mut provider, *route, metadata).await;
         assert!(accepted >= 4, "{route:?}: {accepted}");
@@ -233,7 +240,7 @@ async fn heartbeats_updates_and_settings_are_limited() {
 
 #[tokio::test]
 async fn concurrent_batches_fit_beside_a_full_registry() {
-    let node = SmallNode::start();
+    let node = SmallNode::start(CONCURRENT_MEMORY_MIB);
     let metadata = many_short_fields(0);
     node.fill(&mut node.connect().await, Route::GrpcPersistent, &metadata)
         .await;
@@ -259,7 +266,7 @@ async fn concurrent_batches_fit_beside_a_full_registry() {
 
 #[tokio::test]
 async fn full_registry_keeps_its_providers() {
-    let node = SmallNode::start();
+    let node = SmallNode::start(MEMORY_MIB);
     let metadata = many_short_fields(0);
     let mut first = node.connect().await;
     node.fill(&mut first, Route::GrpcSingle, &metadata).await;
