@@ -61,11 +61,20 @@ pub(crate) fn in_virtual_time<T>(work: impl Future<Output = T>) -> T {
     })
 }
 
-/// Runs the seeds in `SEEDS` (`7` or `0..10000`), or the first `default_count`. The default run fails unless each of the
-/// `required` events occurs. With `KEEP_GOING`, lists all failing seeds instead of the trace of the first.
-/// With `TWICE`, each seed must give the same trace in a second run.
+/// Like [`run_listed_seeds`], with the first `default_count` seeds as the default.
 pub(crate) fn run_seeds<F: Future<Output = Verdict>>(
     default_count: u64,
+    required: &[&str],
+    simulate: impl Fn(u64) -> F,
+) {
+    run_listed_seeds(&Vec::from_iter(0..default_count), required, simulate);
+}
+
+/// Runs the seeds in `SEEDS` (`7` or `0..10000`), or else `default_seeds`. The default run fails unless each of the
+/// `required` events occurs. With `KEEP_GOING`, lists all failing seeds instead of the trace of the first.
+/// With `TWICE`, each seed must give the same trace in a second run.
+pub(crate) fn run_listed_seeds<F: Future<Output = Verdict>>(
+    default_seeds: &[u64],
     required: &[&str],
     simulate: impl Fn(u64) -> F,
 ) {
@@ -78,7 +87,8 @@ pub(crate) fn run_seeds<F: Future<Output = Verdict>>(
         });
     let mut totals = BTreeMap::new();
     let mut failures = Vec::new();
-    for seed in selected.clone().unwrap_or(0..default_count) {
+    let seeds: Vec<u64> = selected.clone().map_or_else(|| default_seeds.to_vec(), Iterator::collect);
+    for seed in seeds {
         let mut verdict = in_virtual_time(simulate(seed));
         if std::env::var_os("TWICE").is_some() {
             let again = in_virtual_time(simulate(seed)).trace;

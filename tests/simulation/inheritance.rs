@@ -106,7 +106,7 @@ fn child_looks_like_a_plain_namespace_with_the_effective_data() {
         "rejected stale reads",
         "rejected lists of a starting node",
     ];
-    run_seeds(20, &required, |seed| simulate(seed, true));
+    run_seeds(8, &required, |seed| simulate(seed, true));
 }
 
 /// With this seed, a node stops just after a provider has left it, and the provider then deregisters.

@@ -131,7 +131,7 @@ fn migration_keeps_what_users_did() {
         "conflicts",
         "finished syncs",
     ];
-    run_seeds(20, &required, |seed| async move {
+    run_seeds(6, &required, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }

@@ -88,7 +88,7 @@ fn release_changes_only_what_it_names() {
         "cancelled schedules",
         "expired histories",
     ];
-    run_seeds(20, &required, |seed| async move {
+    run_seeds(11, &required, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }

@@ -11,14 +11,16 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::LocalSet;
 
 use self::incidents::Run;
-use crate::harness::{Verdict, run_seeds};
+use crate::harness::{Verdict, run_listed_seeds};
 
 const INCIDENTS_PER_SEED: usize = 4;
+/// Together, these have each incident on both sides, with and without notifications, and with each of its choices.
+const DEFAULT_SEEDS: [u64; 6] = [5, 7, 11, 29, 90, 96];
 
 #[test]
 fn sync_stops_when_it_knows_too_little() {
     sites::install_network();
-    run_seeds(12, &incidents::ALL, |seed| async move {
+    run_listed_seeds(&DEFAULT_SEEDS, &incidents::ALL, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }

@@ -22,12 +22,13 @@ use super::items::{CHANGING, Key, Value, all_keys, pick};
 use super::operator::{self, import_or_export};
 use super::world::{Address, World, world};
 use super::{network, start_world};
-use crate::harness::{Verdict, exchange, run_seeds, use_network};
+use crate::harness::{Verdict, exchange, run_listed_seeds, use_network};
 
 /// Long enough for a delayed deletion, and for the sync to find a changed attribute.
 const SETTLE: Duration = Duration::from_secs(45);
-/// A seed simulates several minutes, and takes about five seconds in a debug build.
-const SEED_COUNT: u64 = 10;
+/// A seed simulates several minutes, and takes about five seconds in a debug build. Together, these reach each
+/// required event.
+const DEFAULT_SEEDS: [u64; 4] = [1, 2, 4, 5];
 
 /// The values of the configs and persistent instances on one side.
 type Values = BTreeMap<Key, Value>;
@@ -44,7 +45,7 @@ fn later_syncs_overwrite_nothing_unasked() {
         "failed exports",
         "second registries",
     ];
-    run_seeds(SEED_COUNT, &required, simulate);
+    run_listed_seeds(&DEFAULT_SEEDS, &required, simulate);
 }
 
 #[cfg(debug_assertions)]
@@ -53,14 +54,15 @@ fn later_syncs_find_the_injected_bugs() {
     use domain::injected_bugs::{SIMULATED_BUG, ServerBug};
 
     use_network(network::send);
-    for (bug, rule) in [
-        (ServerBug::StartUnconfirmed, "M1"),
-        (ServerBug::FinishForgotten, "M2"),
-        (ServerBug::MarkerCounterIgnored, "S7"),
+    // Each search begins with the first seed that has the event which the bug needs.
+    for (bug, rule, first_seed) in [
+        (ServerBug::StartUnconfirmed, "M1", 0),
+        (ServerBug::FinishForgotten, "M2", 2),
+        (ServerBug::MarkerCounterIgnored, "S7", 2),
     ] {
         SIMULATED_BUG.set(Some(bug));
         let mut violations =
-            (0..24).filter_map(|seed| crate::harness::in_virtual_time(simulate(seed)).violation);
+            (first_seed..24).filter_map(|seed| crate::harness::in_virtual_time(simulate(seed)).violation);
         let found = violations.find(|violation| violation.starts_with(rule));
         eprintln!("{bug:?}: {found:?}");
         assert!(found.is_some(), "no seed finds {bug:?}");

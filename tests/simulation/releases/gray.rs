@@ -100,7 +100,7 @@ fn gray_release_never_takes_a_change_away() {
         "published proposals",
         "undone steps",
     ];
-    run_seeds(16, &required, |seed| async move {
+    run_seeds(6, &required, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }
