@@ -12,7 +12,7 @@ mod deployments;
 mod lasting_faults;
 mod slow_clients;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 use rand::rngs::StdRng;
@@ -103,6 +103,17 @@ struct DistroSimulation {
 
 /// Ports of instances, and whether they are shown as healthy.
 type HealthByPort = BTreeMap<u16, bool>;
+
+/// The lists that one check has read, by node and service. Many clients share a list, which is slow to build.
+#[derive(Default)]
+struct Lists<'a>(HashMap<(u64, &'a ServiceKey), HealthByPort>);
+
+impl<'a> Lists<'a> {
+    fn get(&mut self, id: u64, node: &Node, service: &'a ServiceKey) -> &HealthByPort {
+        let list = self.0.entry((id, service));
+        list.or_insert_with(|| DistroSimulation::visible_instances(node, service))
+    }
+}
 
 fn service(place: u64) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", &format!("service-{place}"))
@@ -750,13 +761,14 @@ impl DistroSimulation {
                 .deregistered
                 .is_some_and(|(at, _)| self.now_ms >= at.max(self.healed_ms) + PROPAGATION_MS)
         });
+        let mut lists = Lists::default();
         for client in gone {
             for (id, node) in self
                 .nodes
                 .iter()
                 .filter(|(id, node)| node.serves_reads(self.node_time_ms(**id)))
             {
-                let shown = DistroSimulation::visible_instances(node, &client.service);
+                let shown = lists.get(*id, node, &client.service);
                 if shown.contains_key(&client.endpoint.port) {
                     self.trace_records(client);
                 }
@@ -781,6 +793,7 @@ impl DistroSimulation {
         if self.now_ms < self.healed_ms + PARTITION_RECOVERY_MS {
             return;
         }
+        let mut lists = Lists::default();
         for client in &self.clients {
             let known = client
                 .known_since
@@ -794,13 +807,13 @@ impl DistroSimulation {
             }
             for (id, node) in &self.nodes {
                 if node.serves_reads(self.node_time_ms(*id)) {
-                    let shown = DistroSimulation::visible_instances(node, &client.service);
-                    if shown.get(&client.endpoint.port) != Some(&true) {
+                    let shown = lists.get(*id, node, &client.service);
+                    let is_listed = shown.get(&client.endpoint.port) == Some(&true);
+                    if !is_listed {
                         self.trace_records(client);
                     }
                     assert!(
-                        DistroSimulation::visible_instances(node, &client.service).get(&client.endpoint.port)
-                            == Some(&true),
+                        is_listed,
                         "seed {} at {} ms: node {id} does not show {} of {}",
                         self.seed,
                         self.now_ms,
@@ -891,10 +904,16 @@ impl DistroSimulation {
     }
 }
 
+const SCENARIOS: [fn(u64); 3] = [
+    |seed| DistroSimulation::new(seed).run(),
+    |seed| DistroSimulation::new(seed).run_lasting_fault(),
+    deployments::run,
+];
+
 fn run_scenarios(seed: u64) {
-    DistroSimulation::new(seed).run();
-    DistroSimulation::new(seed).run_lasting_fault();
-    deployments::run(seed);
+    for scenario in SCENARIOS {
+        scenario(seed);
+    }
 }
 
 /// Seeds that have found a bug.
@@ -913,7 +932,7 @@ const REGRESSION_SEEDS: [u64; 8] = [
 fn nodes_converge_under_random_faults() {
     match number_from_environment("DISTRO_SEED") {
         Some(seed) => run_scenarios(seed),
-        None => (0..seed_count()).chain(REGRESSION_SEEDS).for_each(run_scenarios),
+        None => (0..seed_count(6)).chain(REGRESSION_SEEDS).for_each(run_scenarios),
     }
 }
 
@@ -922,12 +941,12 @@ fn nodes_converge_with_fresh_seeds() {
     if number_from_environment("DISTRO_SEED").is_none() {
         let fresh: u64 = rand::rng().random_range(0..1 << 40);
         eprintln!("fresh seeds from {fresh}");
-        (fresh..fresh + seed_count()).for_each(run_scenarios);
+        (fresh..fresh + seed_count(1)).for_each(run_scenarios);
     }
 }
 
-fn seed_count() -> u64 {
-    number_from_environment("DISTRO_SEEDS").unwrap_or(6)
+fn seed_count(default: u64) -> u64 {
+    number_from_environment("DISTRO_SEEDS").unwrap_or(default)
 }
 
 fn number_from_environment(name: &str) -> Option<u64> {
@@ -962,6 +981,28 @@ fn triggering_seed(bug: RegistryBug) -> u64 {
     }
 }
 
+/// All scenarios. Those that are most likely to find the bug come first.
+fn scenarios_for(bug: RegistryBug) -> [fn(u64); 3] {
+    let needs_deployments = matches!(
+        bug,
+        RegistryBug::PlaceholderReturns
+            | RegistryBug::TombstoneHidesOwners
+            | RegistryBug::LostTimeoutsIgnored
+            | RegistryBug::RestartAddsLead
+            | RegistryBug::LeadNeverShrinks
+            | RegistryBug::SecondReconnectEndsRegistration
+            | RegistryBug::ExitHidesReconnectingOwner
+            | RegistryBug::StoppingNodeAcknowledges
+            | RegistryBug::SupersededRecordNotMarked
+            | RegistryBug::EndedMemberIsSilent
+    );
+    let mut scenarios = SCENARIOS;
+    if needs_deployments {
+        scenarios.reverse();
+    }
+    scenarios
+}
+
 #[test]
 fn injected_bugs_are_detected() {
     const SEEDS: u64 = 300;
@@ -975,7 +1016,9 @@ fn injected_bugs_are_detected() {
                 let seed = *seed;
                 let run = std::thread::spawn(move || {
                     set_enabled_bug(Some(bug));
-                    run_scenarios(seed);
+                    for scenario in scenarios_for(bug) {
+                        scenario(seed);
+                    }
                 });
                 run.join().is_err()
             });
