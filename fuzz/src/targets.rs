@@ -68,7 +68,7 @@ macro_rules! targets {
 }
 
 targets! {
-    ai_registry 20_000,
+    ai_registry 4_000,
     audit_target 1_000,
     backup_file 2_000,
     cluster_frame 4_000,

@@ -108,7 +108,9 @@ const EDGE_CASE_NAMES: [&str; 12] = [
 /// Property: an export and its import give the same configs, whatever their names and attributes are.
 #[test]
 fn configs_round_trip_with_all_attributes() {
-    for seed in 0..400 {
+    // By default, each number of configs occurs once.
+    let seeds: u64 = std::env::var("SEEDS").map_or(144, |seeds| seeds.parse().expect("a number"));
+    for seed in 0..seeds {
         let mut random = StdRng::seed_from_u64(seed);
         let mut text = || EDGE_CASE_STRINGS[random.random_range(0..EDGE_CASE_STRINGS.len())];
         let mut attributes = || Attributes {

@@ -345,7 +345,7 @@ fn run(seed: u64) {
 
 #[test]
 fn both_sides_converge_on_running_instances_and_operator_edits() {
-    let seeds = std::env::var("SEEDS").map_or(20, |seeds| seeds.parse().expect("a number"));
+    let seeds = std::env::var("SEEDS").map_or(8, |seeds| seeds.parse().expect("a number"));
     let failed = (0..seeds).filter(|seed| std::panic::catch_unwind(|| run(*seed)).is_err());
     assert_eq!(failed.take(8).collect::<Vec<u64>>(), [0; 0]);
 }

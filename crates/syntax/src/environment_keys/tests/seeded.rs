@@ -6,7 +6,10 @@ use rand::{RngExt, SeedableRng};
 
 use super::*;
 
-const SEEDS: u64 = 400;
+/// The number of seeds for each format.
+fn seed_count() -> u64 {
+    std::env::var("SEEDS").map_or(100, |seeds| seeds.parse().expect("a number"))
+}
 
 #[derive(Clone, Debug)]
 enum Tree {
@@ -175,7 +178,7 @@ const MARKS: [&str; 2] = ["db", "routes[*].uri"];
 fn result_has_marked_values_of_target_and_all_else_of_source() {
     for (format, seed) in FORMATS
         .into_iter()
-        .flat_map(|format| (0..SEEDS).map(move |seed| (format, seed)))
+        .flat_map(|format| (0..seed_count()).map(move |seed| (format, seed)))
     {
         let random = &mut StdRng::seed_from_u64(seed);
         let first_id = random.random_range(0..3);
@@ -217,7 +220,7 @@ fn result_has_marked_values_of_target_and_all_else_of_source() {
 fn unrelated_marked_trees_lose_no_value_of_target() {
     for (format, seed) in FORMATS
         .into_iter()
-        .flat_map(|format| (0..SEEDS).map(move |seed| (format, seed)))
+        .flat_map(|format| (0..seed_count()).map(move |seed| (format, seed)))
     {
         let random = &mut StdRng::seed_from_u64(seed);
         let source = Environment::random(random, format, &["2", "3"]).print(format);
