@@ -58,6 +58,7 @@ fn without_list_timestamp(body: &str) -> String {
 async fn visible_state(server: &TestServer) -> Vec<String> {
     let kept = "dataId=kept&group=g";
     let configs = "/nacos/v1/cs/configs";
+    let mut socket = TcpStream::connect(server.address()).await.expect("a connection");
     let mut seen = Vec::new();
     for target in [
         format!("{configs}?search=blur&dataId=*&group=*&pageNo=1&pageSize=500"),
@@ -72,7 +73,7 @@ async fn visible_state(server: &TestServer) -> Vec<String> {
         "/nacos/v1/ns/service/list?pageNo=1&pageSize=100".to_owned(),
         "/nacos/v1/ns/operator/switches".to_owned(),
     ] {
-        let response = server.get(&target).await;
+        let response = exchange(&mut socket, &server.get(&target).encode()).await;
         assert_eq!(response.status, 200, "{target}: {response:?}");
         seen.push(without_list_timestamp(&response.body));
     }
@@ -190,7 +191,7 @@ fn every_route_has_bad_input_cases() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn invalid_parameters_are_reported_and_change_nothing() {
     let (server, before) = populated_server().await;
     for row in all_route_cases() {
@@ -226,7 +227,7 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
     assert_no_panics_and_close(server).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn malformed_requests_are_reported_and_change_nothing() {
     let (server, before) = populated_server().await;
     let many = "a&".repeat(10_001);
@@ -278,7 +279,7 @@ async fn malformed_requests_are_reported_and_change_nothing() {
 }
 
 /// A body with another content type is not parsed as a form, so the first required parameter is missing.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn other_content_types_are_not_parsed_as_forms() {
     let (server, before) = populated_server().await;
     let all = r#"{"dataId":"kept","group":"g","content":"changed","namespaceId":"new","namespaceName":"n"}"#;
@@ -318,7 +319,7 @@ async fn other_content_types_are_not_parsed_as_forms() {
     assert_no_panics_and_close(server).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn every_path_rejects_unsupported_methods() {
     let (server, before) = populated_server().await;
     let paths: BTreeSet<_> = ROUTES.iter().map(|route| route.path).collect();
@@ -387,7 +388,7 @@ async fn every_path_rejects_unsupported_methods() {
     assert_no_panics_and_close(server).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn every_route_rejects_oversized_requests() {
     let (server, before) = populated_server().await;
     for row in all_route_cases() {
@@ -427,7 +428,7 @@ async fn every_route_rejects_oversized_requests() {
 }
 
 /// Error messages stay short, even if they quote a long parameter.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn errors_truncate_echoed_input() {
     let (server, before) = populated_server().await;
     let large = "x".repeat(5_000);
@@ -485,7 +486,7 @@ async fn errors_truncate_echoed_input() {
 }
 
 /// Invalid values in headers that the server reads.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn invalid_headers_are_reported() {
     let (server, before) = populated_server().await;
     let listener = "/v1/cs/configs/listener";
