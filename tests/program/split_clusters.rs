@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
@@ -17,6 +17,8 @@ use support::wait::{wait_until, wait_until_blocking};
 
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const LOST: &str = "This node serves no applications";
+/// How long a starting node waits for members that do not respond.
+const SILENCE_WAIT: Duration = Duration::from_secs(4);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Data {
@@ -128,6 +130,40 @@ impl Machines {
         }
     }
 
+    /// Starts those of these nodes that are not running, and returns whether all have lost to a running cluster.
+    ///
+    /// On a busy machine, that cluster may respond only after [`SILENCE_WAIT`]. A node then rightly becomes ready, which
+    /// is not the state under test, so all are killed.
+    fn try_start_losers(&mut self, numbers: &[usize]) -> bool {
+        let started = Instant::now();
+        for &number in numbers {
+            if self.nodes[number].is_none() {
+                self.start(&[number]);
+            }
+        }
+
+        let have_lost = wait_until_blocking("the nodes have lost, or one is ready", || {
+            if numbers.iter().any(|&number| self.node(number).check_readiness().is_ok()) {
+                return Ok(false);
+            }
+            let read_log = |&number: &usize| fs::read_to_string(self.place(number).join("log")).expect("a log");
+            let logs = Vec::from_iter(numbers.iter().map(read_log));
+            if logs.iter().all(|log| log.contains(LOST)) {
+                Ok(true)
+            } else {
+                Err(logs)
+            }
+        });
+        if !have_lost {
+            assert!(
+                started.elapsed() >= SILENCE_WAIT,
+                "one of {numbers:?} is ready without having waited for its members"
+            );
+            self.kill(numbers);
+        }
+        have_lost
+    }
+
     fn expect_lost(&self, numbers: &[usize]) {
         for &number in numbers {
             let node = self.node(number);
@@ -165,16 +201,15 @@ fn check(data: [Data; 3], before: &[usize], winners: &[usize], content: &str) ->
     }
     machines.start(winners);
     machines.expect_serving(winners, content);
-    let others = Vec::from_iter((0..3).filter(|number| !winners.contains(number)));
-    for &number in others.iter().filter(|number| !before.contains(number)) {
+
+    let others = (0..3).filter(|number| !winners.contains(number));
+    let (empty, losers): (Vec<usize>, Vec<usize>) = others.partition(|&number| data[number] == Empty);
+    for &number in empty.iter().filter(|number| !before.contains(number)) {
         machines.start(&[number]);
     }
-    for number in others {
-        match data[number] {
-            Empty => machines.expect_serving(&[number], content),
-            _ => machines.expect_lost(&[number]),
-        }
-    }
+    wait_until_blocking("the other clusters lose", || machines.try_start_losers(&losers));
+    machines.expect_lost(&losers);
+    machines.expect_serving(&empty, content);
     machines.expect_serving(winners, content);
     machines
 }
@@ -226,7 +261,15 @@ fn removed_node_without_a_member_list_finds_the_members_of_its_backup() {
     machines.start(&[1, 2]);
     machines.expect_serving(&[1, 2], "current");
     machines.run(1, "cluster remove 1");
-    machines.start(&[0]);
+    wait_until_blocking("the restored node loses", || {
+        let has_lost = machines.try_start_losers(&[0]);
+        if !has_lost {
+            // A node that has been ready forgets the members of its backup.
+            fs::remove_dir_all(machines.place(0).join("db")).expect("a data directory");
+            machines.run(0, "restore ../current.backup");
+        }
+        has_lost
+    });
     machines.expect_lost(&[0]);
 }
 
@@ -309,26 +352,34 @@ fn copy_on_a_removed_machine_does_not_block_its_original() {
 
 #[test]
 fn blocked_cluster_publishes_no_scheduled_release() {
+    let is_checked = [4, 12, 36].into_iter().any(check_release_of_blocked_cluster);
+    assert!(is_checked, "the cluster was never blocked in time");
+}
+
+/// Returns false if the machine was too slow to block the cluster before it could publish the release.
+fn check_release_of_blocked_cluster(delay_s: i64) -> bool {
     let mut machines = Machines::new([Restored, Current, Current]);
     machines.start(&[1, 2]);
     machines.expect_serving(&[1, 2], "current");
     fs::write(machines.place(1).join("content"), "scheduled").expect("a file");
-    let due_ms = (wall_ms() / 1_000 + 4) * 1_000;
+    let due_ms = (wall_ms() / 1_000 + delay_s) * 1_000;
     let due = format_date_time(due_ms).replace(' ', "T");
     let line = format!("config put a content --group g --at {due}Z");
     let scheduling = run_and_capture_output(operator_command(&machines.place(1)).args(line.split(' ')));
     machines.kill(&[1, 2]);
     if wall_ms() >= due_ms {
-        // On a very slow machine, the release was due while the cluster could still publish it.
-        return;
+        return false;
     }
     assert!(scheduling.status.success(), "{scheduling:?}");
 
     machines.start(&[0]);
     machines.expect_serving(&[0], "restored");
-    machines.start(&[1, 2]);
+    if !machines.try_start_losers(&[1, 2]) {
+        return false;
+    }
     machines.expect_lost(&[1, 2]);
     machines.node(1).wait_for_log(0, "caught up with the leader");
+    wait_until_blocking("the release is due", || wall_ms() >= due_ms);
     std::thread::sleep(Duration::from_secs(3));
     machines.run(1, "backup blocked --allow-stale");
     let mut cat = operator_command(&machines.place(1));
@@ -336,6 +387,7 @@ fn blocked_cluster_publishes_no_scheduled_release() {
         run_successfully(cat.args(["backup", "cat", "blocked", "a", "--group", "g"])),
         "current"
     );
+    true
 }
 
 #[test]
