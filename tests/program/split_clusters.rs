@@ -143,10 +143,14 @@ impl Machines {
         }
 
         let have_lost = wait_until_blocking("the nodes have lost, or one is ready", || {
-            if numbers.iter().any(|&number| self.node(number).check_readiness().is_ok()) {
+            if numbers
+                .iter()
+                .any(|&number| self.node(number).check_readiness().is_ok())
+            {
                 return Ok(false);
             }
-            let read_log = |&number: &usize| fs::read_to_string(self.place(number).join("log")).expect("a log");
+            let read_log =
+                |&number: &usize| fs::read_to_string(self.place(number).join("log")).expect("a log");
             let logs = Vec::from_iter(numbers.iter().map(read_log));
             if logs.iter().all(|log| log.contains(LOST)) {
                 Ok(true)

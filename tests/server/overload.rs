@@ -16,7 +16,7 @@ use support::cluster::Node;
 use support::grpc_client::{self, CallOutcome, Client, MessageReader, Stream};
 use support::http::{HttpResponse, exchange};
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
-use support::wait::{wait_until, with_timeout, watch_until};
+use support::wait::{wait_until, watch_until, with_timeout};
 use tokio::net::{TcpSocket, TcpStream};
 
 const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";

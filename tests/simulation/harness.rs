@@ -87,7 +87,9 @@ pub(crate) fn run_listed_seeds<F: Future<Output = Verdict>>(
         });
     let mut totals = BTreeMap::new();
     let mut failures = Vec::new();
-    let seeds: Vec<u64> = selected.clone().map_or_else(|| default_seeds.to_vec(), Iterator::collect);
+    let seeds: Vec<u64> = selected
+        .clone()
+        .map_or_else(|| default_seeds.to_vec(), Iterator::collect);
     for seed in seeds {
         let mut verdict = in_virtual_time(simulate(seed));
         if std::env::var_os("TWICE").is_some() {

@@ -94,7 +94,9 @@ fn listeners_command_shows_watching_client() {
         .assert_exit(0, "has no listeners");
     std::thread::scope(|scope| {
         scope.spawn(|| server.run_ok("config watch a --count 1"));
-        wait_until_blocking("the listener", || server.run_json("config listeners a")["current"] == 1);
+        wait_until_blocking("the listener", || {
+            server.run_json("config listeners a")["current"] == 1
+        });
         let table = server.run_ok("config listeners a");
         server.run_ok("config put a two");
         assert!(table.contains("127.0.0.1") && table.contains("latest"), "{table}");

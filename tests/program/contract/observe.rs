@@ -10,7 +10,9 @@ use domain::test_timers;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use support::process::{Node, binary_path, run_and_capture_output, run_with_stdin, write_file, write_settings};
+use support::process::{
+    Node, binary_path, run_and_capture_output, run_with_stdin, write_file, write_settings,
+};
 
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";

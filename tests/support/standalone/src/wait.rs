@@ -97,7 +97,11 @@ pub fn watch_until<C: WaitCondition>(
     repeat(what, POLL_INTERVAL, check)
 }
 
-async fn repeat<C: WaitCondition>(what: &str, pause_max: Duration, mut check: impl AsyncFnMut() -> C) -> C::Found {
+async fn repeat<C: WaitCondition>(
+    what: &str,
+    pause_max: Duration,
+    mut check: impl AsyncFnMut() -> C,
+) -> C::Found {
     let started = Instant::now();
     loop {
         match with_timeout(what, check()).await.into_result() {
@@ -138,7 +142,11 @@ pub fn watch_until_blocking<C: WaitCondition>(what: &str, check: impl FnMut() ->
 }
 
 #[track_caller]
-fn repeat_blocking<C: WaitCondition>(what: &str, pause_max: Duration, mut check: impl FnMut() -> C) -> C::Found {
+fn repeat_blocking<C: WaitCondition>(
+    what: &str,
+    pause_max: Duration,
+    mut check: impl FnMut() -> C,
+) -> C::Found {
     let started = Instant::now();
     loop {
         match check().into_result() {

@@ -815,10 +815,7 @@ impl DistroSimulation {
                     assert!(
                         is_listed,
                         "seed {} at {} ms: node {id} does not show {} of {}",
-                        self.seed,
-                        self.now_ms,
-                        client.endpoint,
-                        client.service,
+                        self.seed, self.now_ms, client.endpoint, client.service,
                     );
                 }
             }
