@@ -6,10 +6,14 @@ import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { chromium } from 'playwright-core';
 import { rewordErrors } from './rewording.mjs';
+
+const require = createRequire(import.meta.url);
+
+// With `import`, Node.js would first scan all of Playwright for its exports, in the process of every test file.
+const { chromium } = require('playwright-core');
 
 export const PASSWORD = 'correct horse';
 
@@ -35,7 +39,7 @@ const RULES = [
   'agent-version',
 ].map(groupName => ({ groupName, dataId: '', approvals: 1 }));
 
-const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+const axe = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8');
 
 const freePort = () =>
   new Promise((resolve, reject) => {
@@ -74,6 +78,8 @@ class Node {
       RNACOS_DATA_DIR: join(folder, 'db'),
       // No test registers this port, so health checks connect to none of the made-up addresses.
       RNACOS_NAMING_HEALTH_CHECK_PORTS: '65535',
+      // A debug build then hashes passwords with the lowest cost.
+      SHORT_TIMERS_FOR_TESTS: '1',
       ...settings,
     };
   }
@@ -212,6 +218,9 @@ export async function makeNode(folder, settings = {}) {
   return new Node(mkdtempSync(join(folder, 'node-')), { http: await freePort(), grpc: await freePort() }, settings);
 }
 
+/** Most pages of a test are closed before optimizing their code pays off. Benchmarks keep the defaults of V8. */
+const LATE_OPTIMIZATION = '--js-flags=--invocation-count-for-maglev=10000 --invocation-count-for-turbofan=60000';
+
 /** Approves what is proposed under the rule. */
 const APPROVER = 'approver';
 
@@ -219,14 +228,14 @@ const APPROVER = 'approver';
 let ruled;
 
 /**
- * One server and one browser for all tests of a file. With `nodes`, a cluster: `at.server` is its first node.
- * `administrator: false`: nobody can log in yet.
+ * One server and one browser for all tests of a file. The pages of a test are closed after it.
+ * With `nodes`, a cluster: `at.server` is its first node. `administrator: false`: nobody can log in yet.
  */
 export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
   const at = { nodes: [] };
   before(async () => {
     at.folder = mkdtempSync(join(tmpdir(), 'rnacos-console-'));
-    at.browser = await startBrowser();
+    at.browser = await startBrowser([LATE_OPTIMIZATION]);
     for (let id = 1; id <= nodes; id += 1) {
       const joining = id === 1 ? (administrator ? ADMINISTRATOR : {}) : { RNACOS_RAFT_JOIN_ADDR: at.nodes[0].grpc };
       const node = await makeNode(at.folder, {
@@ -253,6 +262,11 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
       ruled = { at, turn: 0 };
     }
   });
+  // An open page would keep polling the server until the last test has ended.
+  afterEach(async () => {
+    await Promise.all(at.browser.contexts().map(closeContext));
+    delete ruled?.approver;
+  });
   after(async () => {
     await at.browser?.close();
     await Promise.all(at.nodes.map(node => node.process && node.end('SIGKILL')));
@@ -261,8 +275,14 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
   return at;
 }
 
+/** Removes the routes first, because a handler that is answering a poll would fail with its page. */
+async function closeContext(context) {
+  for (const routed of [...context.pages(), context]) await routed.unrouteAll({ behavior: 'ignoreErrors' });
+  await context.close();
+}
+
 /** Chromium from the path, or `CHROMIUM`. */
-export async function startBrowser() {
+export async function startBrowser(flags = []) {
   const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
   return chromium.launch({
     executablePath,
@@ -272,6 +292,7 @@ export async function startBrowser() {
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
+      ...flags,
     ],
   });
 }
@@ -482,22 +503,18 @@ export async function isAccessible(page) {
   // The policy of the page forbids inline scripts; the test adds its own by the protocol of the browser.
   // Once for each document is enough.
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe);
-  // A button that has just been enabled changes its colours gradually.
-  await page.evaluate(() =>
-    Promise.allSettled(
-      document
-        .getAnimations()
-        .filter(one => one instanceof window.CSSTransition)
-        .map(one => one.finished),
-    ),
-  );
-  const found = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }));
-  const serious = found.violations.filter(one => ['serious', 'critical'].includes(one.impact));
-  assert.deepEqual(
-    serious.map(one => `${one.id}: ${one.nodes[0].html}`),
-    [],
-    page.url(),
-  );
+  const findings = await page.evaluate(async () => {
+    // A button that has just been enabled changes its colours gradually.
+    const transitions = document.getAnimations().filter(one => one instanceof window.CSSTransition);
+    await Promise.allSettled(transitions.map(one => one.finished));
+
+    // Only the findings leave the page, because transferring the whole report costs as much as the scan.
+    const { violations } = await window.axe.run(document, { resultTypes: ['violations'] });
+    return violations
+      .filter(one => ['serious', 'critical'].includes(one.impact))
+      .map(one => `${one.id}: ${one.nodes[0].html}`);
+  });
+  assert.deepEqual(findings, [], page.url());
 }
 
 /** Nothing makes the page wider than its window. */

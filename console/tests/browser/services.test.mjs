@@ -40,13 +40,12 @@ const takeOffline = (server, serviceName, ip) =>
 
 let checkingNode;
 
-/** A second server, with short timers. It checks persistent instances, so those must be listeners of these tests. */
+/** A second server. It checks persistent instances, so those must be listeners of these tests. */
 async function startCheckingNode() {
   const server = await makeNode(at.folder, {
     RNACOS_INIT_ADMIN_PASSWORD: PASSWORD,
     RNACOS_NAMING_HEALTH_CHECK_NETWORKS: '127.0.0.1/32',
     RNACOS_NAMING_HEALTH_CHECK_PORTS: '1-65535',
-    SHORT_TIMERS_FOR_TESTS: '1',
   });
   at.nodes.push(server);
   await server.start();
