@@ -28,5 +28,6 @@ export default defineConfig({
   },
   worker: { rolldownOptions: { output } },
   server: { host: '127.0.0.1', proxy: { '/v3': server } },
-  test: { include: ['src/**/*.test.ts'] },
+  // The tests are CPU-bound, so a short timeout would only detect a busy machine.
+  test: { include: ['src/**/*.test.ts'], testTimeout: 120_000 },
 });

@@ -79,11 +79,13 @@ function files(path: string): string[] {
     .concat([`${path}.rs`].filter(existsSync));
 }
 
+const sources = SHOWN.flatMap(path => files(`../${path}`)).map(path => ({ path, code: readFileSync(path, 'utf8') }));
+
 /** Texts of the server, with `{}` for each value. */
 const said = new Set(
-  SHOWN.flatMap(path => files(`../${path}`))
-    .filter(path => !OF_OTHERS.test(path))
-    .map(path => readFileSync(path, 'utf8').split('#[cfg(test)]')[0]!)
+  sources
+    .filter(({ path }) => !OF_OTHERS.test(path))
+    .map(({ code }) => code.split('#[cfg(test)]')[0]!)
     .flatMap(source => MESSAGES.flatMap(pattern => [...source.matchAll(pattern)]))
     .map(found =>
       found[1]!
@@ -116,19 +118,15 @@ test('every message of the server that a page can show is translated', () => {
 });
 
 test('every translation has a message, or is a part of one', () => {
-  const sources = SHOWN.flatMap(path => files(`../${path}`))
-    .map(path =>
-      readFileSync(path, 'utf8')
-        .replace(/\\\n\s*/g, '')
-        .replaceAll('\\"', '"'),
-    )
-    .join('\n');
+  // Each part of each translation is one search, so only the lines with a string literal are searched.
+  const literals = sources
+    .flatMap(({ code }) => code.replace(/\\\n\s*/g, '').split('\n'))
+    .filter(line => line.includes('"'))
+    .join('\n')
+    .replaceAll('\\"', '"');
   const parts = (text: string) => text.split('{}').filter(part => /[a-z]{3}/i.test(part));
-  expect(
-    Object.keys(server).filter(
-      text => !parts(text).every(part => sources.includes(part.replace(/^[^a-z]+|[^a-z]+$/gi, ''))),
-    ),
-  ).toEqual([]);
+  const isInCode = (part: string) => literals.includes(part.replace(/^[^a-z]+|[^a-z]+$/gi, ''));
+  expect(Object.keys(server).filter(text => !parts(text).every(isInCode))).toEqual([]);
 });
 
 test('placeholder values are preserved, and nested messages are translated', () => {

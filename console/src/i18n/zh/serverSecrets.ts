@@ -88,7 +88,6 @@ export const secretMessages: Record<string, string> = {
   'the configs are from namespace {}, and may replace the environment-specific keys of {}; copy them into another namespace, and promote them from there':
     '这些配置来自命名空间 {1}，可能会替换 {2} 的环境专属配置项；请先复制到另一个命名空间，再从那里跨环境发布',
   '{}: references to secrets stay literal text: {}': '{1}：凭据引用仍是普通文本：{2}',
-  'namespace {} has no secrets': '命名空间 {1} 没有凭据',
   'a config that you may not read': '一个你无权读取的配置',
   '{} no longer refers to secret {}, so applications do not get its current value':
     '{1} 不再引用凭据 {2}，应用将得不到它的当前值',

@@ -291,7 +291,7 @@ test.each(WRITERS)('no password survives in %s, and every other value does', (_,
   }
 });
 
-test('masking changes only the passwords in a document', { timeout: 60_000 }, () => {
+test('masking changes only the passwords in a document', () => {
   const readers: Record<string, (text: string) => unknown> = { yaml: parseYaml, json: JSON.parse, toml: parseToml };
   for (const [name, type, write] of WRITERS.filter(([name, type]) => type in readers && !/within|braces/.test(name))) {
     for (const seed of SEEDS.slice(0, 100)) {
@@ -352,7 +352,7 @@ test('masked spans are ordered and within bounds', () => {
   }
 });
 
-test('masking time scales with length, even for pathological input', { timeout: 120_000 }, () => {
+test('masking time scales with length, even for pathological input', () => {
   const cost = (text: string, type: string): number => {
     const before = process.cpuUsage();
     secretsIn(text, type);

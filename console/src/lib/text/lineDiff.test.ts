@@ -29,7 +29,7 @@ test('a diff turns one text into the other, and marks at most twice the minimum'
     expect(marked(hunks), `seed ${seed}`).toBeLessThanOrEqual(2 * minimum);
     expect(isApproximate, `seed ${seed}`).toBe(false);
   }
-}, 60_000);
+});
 
 test('a diff that is too much work says so, and is still correct', () => {
   const random = seededRandom(1);
@@ -38,7 +38,7 @@ test('a diff that is too much work says so, and is still correct', () => {
   const { hunks, isApproximate } = diffLines(before, after);
   expect(isApproximate).toBe(true);
   expect(applied(before, after, hunks)).toEqual(after);
-}, 60_000);
+});
 
 test('edits in different halves of a config with repeated lines are merged', () => {
   for (let seed = 0; seed < 20; seed += 1) {
@@ -52,4 +52,4 @@ test('edits in different halves of a config with repeated lines are merged', () 
     });
     expect(merged, `seed ${seed}`).toEqual({ text: text(newTop, newBottom), conflicts: 0 });
   }
-}, 60_000);
+});
