@@ -8,11 +8,13 @@ from registry import Registry
 ADMIN = "operator"
 # An import into such a cluster warns that persistent instances are no longer checked.
 WITHOUT_HEALTH_CHECKS = {"RNACOS_NAMING_HEALTH_CHECKS": "off"}
+# A debug build then hashes passwords with the lowest cost.
+SHORT_TIMERS = {"SHORT_TIMERS_FOR_TESTS": "1"}
 
 
 class Cluster(testkit.Cluster):
     def __init__(self, binary: Path, folder: Path, count: int, **settings: str) -> None:
-        settings |= testkit.LOGINS | (testkit.CLUSTER_TOKEN if count > 1 else {})
+        settings |= SHORT_TIMERS | testkit.LOGINS | (testkit.CLUSTER_TOKEN if count > 1 else {})
         super().__init__(binary, folder, count, RNACOS_INIT_ADMIN_USERNAME=ADMIN, **settings)
         self.apis = {node: Registry(node.url, node.user, node.password, major=3) for node in self.nodes}
         # A node that was killed, and is not ready again.
