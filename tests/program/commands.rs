@@ -8,6 +8,7 @@ mod ai_files;
 mod auth_server;
 mod cli_invariants;
 mod copied_attributes;
+mod copy_table;
 #[cfg(feature = "mysql")]
 pub(crate) mod database;
 mod directory;
