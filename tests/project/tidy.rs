@@ -25,6 +25,7 @@ const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("sync", "crates/sync/src"),
     ("settings", "crates/settings/src"),
     ("syntax", "crates/syntax/src"),
+    ("planner", "crates/planner/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];

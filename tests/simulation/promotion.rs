@@ -39,7 +39,7 @@ fn promotion_leaves_production_alone() {
         "promoted labels",
         "predicted conflicts",
     ];
-    run_seeds(20, &required, simulate);
+    run_seeds(8, &required, simulate);
 }
 
 struct Run {

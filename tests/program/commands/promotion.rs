@@ -60,14 +60,15 @@ fn other_copies_do_not_replace_marked_keys() {
     server.run_ok("config pull pulled");
     server.run_ok("export zip test.zip");
     server.run_ok("backup test.backup");
+    server
+        .run("config push pulled -n prod --force --yes")
+        .assert_exit(1, "environment-specific keys of prod");
     for copy in [
-        "config push pulled -n prod --force --yes",
         "import zip test.zip -n prod --policy overwrite",
         "restore test.backup --configs-of public --as prod --yes",
     ] {
-        server
-            .run(copy)
-            .assert_exit(1, "environment-specific keys of prod");
+        let report = server.run(copy).assert_exit(1, "");
+        assert!(report.contains("environment-specific keys of prod: host"), "{report}");
     }
     assert_eq!(
         server.run_ok("config get shop.yaml -n prod"),

@@ -137,6 +137,14 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     let promotion = json!({"sourceNamespaceId": "public", "targetNamespaceId": "prod"});
     api.call_with_body("planPromotion", "", promotion.clone()).await;
     api.call_with_body("planAdminPromotion", "", promotion).await;
+    let restored = json!({
+        "groupName": "g", "dataId": "a", "content": "x: 3",
+        "type": "text", "appName": "", "configTags": "", "encryptedDataKey": "", "secretVersions": {},
+    });
+    let restore = json!({
+        "sourceNamespaceId": "public", "targetNamespaceId": "prod", "selection": "all", "configs": [restored],
+    });
+    api.call_with_body("planRestore", "", restore).await;
     let released = api
         .call_with_body("createRelease", "", json!({"changes": [change("", "b", "x")]}))
         .await;

@@ -128,6 +128,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             case("", 400, "the request body must be a JSON array of items"),
             case("policy=ABORT", 400, "expected SKIP or OVERWRITE"),
             unparsable_value_case("dryRun=perhaps", "boolean"),
+            case("confirmedKeys=host", 400, "confirmedKeys must be a JSON array"),
         ],
     );
     row(
@@ -411,6 +412,8 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         let cases = vec![case("", 400, "the request body must be a JSON promotion request")];
         row("POST", promotion, cases);
     }
+    let cases = vec![case("", 400, "the request body must be a JSON restore request")];
+    row("POST", "/v3/admin/rnacos/configs/restore", cases);
     for releases in ["/v3/admin/rnacos/releases", "/v3/console/rnacos/releases"] {
         row(
             "POST",

@@ -29,6 +29,7 @@ ABSENT_IN_3 = (
     "GET /v3/console/rnacos/namespaces",
     "POST /v3/admin/cs/config/rights",
     "POST /v3/admin/rnacos/configs/promotion",
+    "POST /v3/admin/rnacos/configs/restore",
     "POST /v3/admin/rnacos/releases",
 )
 METADATA_CHARS_MAX = 1024
