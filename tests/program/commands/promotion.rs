@@ -1,10 +1,12 @@
-//! `config promote`, `config compare` and `namespace keys`, with environment-specific keys.
+//! The plans of `config promote` and the other copies, `config compare` and `namespace keys`, with
+//! environment-specific keys.
 
 use serde_json::{Value, json};
 
 use super::auth_server::TestServer;
 use support::accounts::TEST_KEY_FILE;
-use support::process::{operator_command, run_with_input};
+use support::http::{build_zip, request};
+use support::process::{operator_command, run_with_input, write_file};
 
 const PROMOTED_CONTENT: &str = "host: mysql.prod\npool: 20\n";
 
@@ -68,7 +70,10 @@ fn other_copies_do_not_replace_marked_keys() {
         "restore test.backup --configs-of public --as prod --yes",
     ] {
         let report = server.run(copy).assert_exit(1, "");
-        assert!(report.contains("environment-specific keys of prod: host"), "{report}");
+        assert!(
+            report.contains("environment-specific keys of prod: host"),
+            "{report}"
+        );
     }
     assert_eq!(
         server.run_ok("config get shop.yaml -n prod"),
@@ -167,6 +172,205 @@ fn unparsable_and_encrypted_configs_are_held_back() {
     server.run_ok("config promote public prod cipher --yes --confirm-key host");
     let copy = server.run_json("config get cipher-aes-db -g g -n prod");
     assert_eq!(copy["encryptedDataKey"], "KEY");
+}
+
+#[test]
+fn plan_shows_the_diff_of_the_resulting_contents() {
+    let server = server_with_marked_key("");
+    server.write("note", "note: \u{1b}[2J\n");
+    server.run_ok("config put new.txt note");
+    let changed_lines = "\n-pool: 10\n+pool: 20\n";
+    let update = format!(
+        "--- prod/DEFAULT_GROUP/shop.yaml\n+++ prod/DEFAULT_GROUP/shop.yaml\n@@ -1,2 +1,2 @@\n host: mysql.prod{changed_lines}"
+    );
+
+    let dry_run = server.run_ok("config promote public prod --dry-run");
+    let unconfirmed = server.run("config promote public prod");
+    assert!(
+        unconfirmed.stderr.contains("confirmation requires a terminal"),
+        "{unconfirmed:?}"
+    );
+    for shown in [dry_run, unconfirmed.stderr] {
+        assert!(shown.contains(&update), "{shown}");
+        assert!(
+            shown.contains("--- /dev/null\n+++ prod/DEFAULT_GROUP/new.txt\n"),
+            "{shown}"
+        );
+        assert!(shown.contains("+note: \\u001b[2J\n"), "{shown}");
+        assert!(!shown.contains("mysql.test"), "{shown}");
+    }
+
+    let document = server.run_json("config promote public prod --dry-run");
+    let creation = document["changes"][0]["diff"].as_str().expect("a diff");
+    assert!(creation.ends_with("+note: \u{1b}[2J\n"), "{document}");
+    assert_eq!(document["changes"][1]["diff"], update);
+
+    // The log of a pipeline gets no line that stays, and no new config.
+    let log = server.run_ok("config promote public prod --yes");
+    assert!(log.contains(changed_lines), "{log}");
+    assert!(!log.contains("mysql") && !log.contains("note:"), "{log}");
+}
+
+#[test]
+fn dry_runs_of_files_show_diffs() {
+    let server = TestServer::start();
+    server.write("old", "host: a\npool: \u{1b}\n");
+    server.write("new", "host: a\npool: 20\n");
+    server.run_ok("config put shop.txt old -n prod");
+    server.run_ok("config put shop.txt new");
+    server.run_ok("export zip test.zip");
+    server.run_ok("backup test.backup");
+
+    let import = "import zip test.zip -n prod --policy overwrite";
+    let restore = "restore test.backup --configs-of public --as prod";
+    for (copy, list) in [(import, "items"), (restore, "changes")] {
+        let shown = server.run_ok(&format!("{copy} --dry-run"));
+        assert!(
+            shown.contains("\n host: a\n-pool: \\u001b\n+pool: 20\n"),
+            "{shown}"
+        );
+
+        let document = server.run_json(&format!("{copy} --dry-run"));
+        let mut listed = document[list].as_array().expect("a list").iter();
+        let diff = listed.find_map(|item| item["diff"].as_str()).expect("a diff");
+        assert!(diff.ends_with("\n host: a\n-pool: \u{1b}\n+pool: 20\n"), "{diff}");
+    }
+
+    let report = server.run_ok(import);
+    assert!(!report.contains("pool"), "{report}");
+}
+
+#[test]
+fn promotion_warns_about_a_mark_that_matches_no_key() {
+    let server = server_with_marked_key("");
+    let promote = "config promote public prod --dry-run";
+    let matching = server.run(promote);
+    assert!(!matching.stderr.contains("matches no key"), "{matching:?}");
+
+    server.write("test", "db:\n  host: mysql.test\n");
+    server.write("prod", "db:\n  host: mysql.prod\n");
+    server.run_ok("config put shop.yaml test");
+    server.run_ok("config put shop.yaml prod -n prod");
+    let warning = "the environment-specific key host matches no key, so it protects nothing; a mark is a full path, such \
+                   as spring.datasource.password";
+    server.run(promote).assert_exit(0, warning);
+    let warnings = server.run_json(promote)["warnings"].to_string();
+    assert!(warnings.contains(warning), "{warnings}");
+}
+
+#[test]
+fn config_with_the_suffix_of_an_environment_needs_a_decision() {
+    let server = server_with_marked_key("");
+    server.run_ok("config put pay-dev.yaml test");
+    server.run_ok("config put pay-prod.yaml prod -n prod");
+    let has_dev_config = || server.run_ok("config ls -n prod").contains("pay-dev.yaml");
+
+    // Confirming the marked key does not confirm the name.
+    let held = server.run("config promote public prod --yes --confirm-key host --json");
+    let held: Value = serde_json::from_str(&held.assert_exit(1, "")).expect("JSON");
+    assert_eq!(held["heldBack"][0]["dataId"], "pay-dev.yaml");
+    assert_eq!(held["heldBack"][0]["reason"], "other-suffix");
+    assert!(
+        held["message"]
+            .to_string()
+            .contains("the target has pay-prod.yaml"),
+        "{held}"
+    );
+
+    let mapped = "config promote public prod --yes --map-suffix dev=prod";
+    server.run_ok(mapped);
+    assert_eq!(
+        server.run_ok("config get pay-prod.yaml -n prod"),
+        PROMOTED_CONTENT
+    );
+    assert!(!has_dev_config());
+
+    server.run_ok("config put pay-prod.yaml one");
+    server.run(mapped).assert_exit(
+        1,
+        "several selected configs would become DEFAULT_GROUP/pay-prod.yaml",
+    );
+    server
+        .run("config promote public prod --yes --map-suffix dev")
+        .assert_exit(2, "such as dev=prod");
+
+    server.run_ok("config promote public prod pay-dev.yaml --yes --confirm-key host");
+    assert!(has_dev_config());
+}
+
+#[test]
+fn file_changes_a_marked_value_only_if_its_key_is_confirmed() {
+    let server = server_with_marked_key("");
+    let content = "host: mysql.test\npool: 20\n";
+    let of_nacos = build_zip(&[("DEFAULT_GROUP/shop.yaml", content.as_bytes())]);
+    write_file(server.directory.path(), "nacos.zip", of_nacos);
+    server.run_ok("backup test.backup");
+    for copy in [
+        "import zip nacos.zip -n prod --policy overwrite",
+        "restore test.backup --configs-of public --as prod --yes",
+    ] {
+        let report = server
+            .run(&format!("{copy} --confirm-key pool"))
+            .assert_exit(1, "");
+        assert!(
+            report.contains("environment-specific keys of prod: host"),
+            "{report}"
+        );
+
+        server.run_ok(&format!("{copy} --confirm-key host"));
+        assert_eq!(server.run_ok("config get shop.yaml -n prod"), content, "{copy}");
+        server.run_ok("config put shop.yaml prod -n prod");
+    }
+}
+
+#[test]
+fn kept_key_stays_absent() {
+    let server = TestServer::start();
+    server.write(
+        "test",
+        "db:\n  host: mysql.test\n  replica: mysql.second\npool: 20\n",
+    );
+    server.write("prod", "db:\n  host: mysql.prod\npool: 10\n");
+    server.run_ok("config put shop.yaml test");
+    server.run_ok("config put shop.yaml prod -n prod");
+    server.run_ok("namespace keys prod --add db");
+
+    let plan = server.run("config promote public prod --yes").assert_exit(1, "");
+    assert!(
+        plan.contains("db.replica") && plan.contains("--keep-key"),
+        "{plan}"
+    );
+
+    server.run_ok("config promote public prod --yes --keep-key db.replica");
+    assert_eq!(
+        server.run_ok("config get shop.yaml -n prod"),
+        "db:\n  host: mysql.prod\npool: 20\n"
+    );
+}
+
+#[test]
+fn restore_plans_the_configs_of_every_page() {
+    let server = TestServer::start();
+    let names = Vec::from_iter((0..=1_000).map(|number| format!("c{number:04}")));
+    for batch in names.chunks(1_000) {
+        let change = |name| json!({"namespaceId": "prod", "groupName": "g", "dataId": name, "content": "x"});
+        let changes = Vec::from_iter(batch.iter().map(change));
+        let release = request(
+            server.node.http_address(),
+            "POST",
+            "/nacos/v3/admin/rnacos/releases",
+        );
+        let release = release.bearer(&server.token).json(json!({"changes": changes}));
+        release.send_blocking().assert_ok();
+    }
+    server.run_ok("backup all.backup");
+    server.run_ok("config rm c0000 -g g -n prod");
+    server.run_ok("config rm c1000 -g g -n prod");
+
+    assert_eq!(
+        server.run_ok("restore all.backup --configs-of prod --yes"),
+        "+ g/c0000\n+ g/c1000\nprod: 2 new, 0 changed, 0 deleted, 999 unchanged\n"
+    );
 }
 
 #[test]

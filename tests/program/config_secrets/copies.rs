@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::{Value, json};
+use support::http::{build_zip, request};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
@@ -54,6 +56,84 @@ fn copy_to_other_namespace_needs_its_own_secret() {
         let output = command.map_or_else(clone, |command| site.admin(command, ""));
         assert_eq!(site.read_route(&app, &route), Ok(resolved("of-test")), "{output}");
         site.admin("config rm app.yaml -n test", "");
+    }
+}
+
+#[test]
+fn unusable_secret_holds_back_only_its_config() {
+    let site = Site::start("");
+    site.admin("config put plain.yaml - -n prod", "a: 1");
+    site.admin("config put app.yaml - -n test", "password: old");
+    site.admin("backup backup", "");
+    assert_only_config_with_secret_is_held_back(&site, &site.admin, "missing-secret", MISSING);
+
+    // A wildcard grants nothing for secrets.
+    site.admin("secret set db -n test", "of-test");
+    let writer = site.create_user("writer", &["*:*:* rw"]);
+    let explanation = "no write permission for secret db in namespace test";
+    assert_only_config_with_secret_is_held_back(&site, &writer, "no-secret-access", explanation);
+}
+
+fn assert_only_config_with_secret_is_held_back(site: &Site, token: &str, reason: &str, explanation: &str) {
+    let read = |data_id| {
+        site.read_route(
+            "",
+            &SDK_ROUTE.replace("prod", "test").replace("app.yaml", data_id),
+        )
+    };
+    for command in [
+        "config promote prod test --yes --json",
+        "restore backup --configs-of prod --as test --yes --json",
+    ] {
+        let output = site.run(token, command, "").unwrap_err();
+        let mut documents = serde_json::Deserializer::from_str(&output).into_iter::<Value>();
+        let held = json!({"group": "DEFAULT_GROUP", "dataId": "app.yaml", "reason": reason, "keys": []});
+        assert_eq!(
+            documents.next().unwrap().unwrap()["heldBack"],
+            json!([held]),
+            "{output}"
+        );
+        assert!(output.contains(explanation), "{output}");
+        assert_eq!(read("app.yaml").as_deref(), Ok("password: old"), "{command}");
+        assert_eq!(read("plain.yaml").as_deref(), Ok("a: 1"), "{command}");
+        site.admin("config rm plain.yaml -n test", "");
+    }
+
+    let list = "/v3/admin/cs/config/list?namespaceId=prod&pageNo=1&pageSize=9";
+    let page = site.send(token, "GET", list).data();
+    let configs = page["pageItems"].as_array().unwrap().iter();
+    let selection = Value::from_iter(configs.map(|config| json!({"cfgId": config["id"]})));
+    let target =
+        "/nacos/v3/console/cs/config/clone?targetNamespaceId=test&policy=OVERWRITE&propose=true&reason=why";
+    let cloning = request(site.node.http_address(), "POST", target).bearer(token);
+    let cloned = cloning.json(selection).send_blocking().data();
+    assert_eq!(cloned["failData"][0]["dataId"], "app.yaml", "{cloned}");
+    assert!(cloned.to_string().contains(explanation), "{cloned}");
+
+    let shown = site.json(&format!("config proposals {}", cloned["proposal"]), "");
+    let proposed = shown["proposal"]["configs"].as_array().unwrap().iter();
+    assert_eq!(
+        Vec::from_iter(proposed.map(|config| &config["dataId"])),
+        ["plain.yaml"]
+    );
+}
+
+#[test]
+fn diffs_of_copies_show_references_instead_of_values() {
+    let site = Site::start("");
+    site.admin("secret set db -n test", "of-test");
+    site.admin("config put app.yaml - -n test", &format!("{STORED}pool: 10\n"));
+    site.admin("backup backup", "");
+    let zip = build_zip(&[("DEFAULT_GROUP/app.yaml", STORED.as_bytes())]);
+    fs::write(site.path("configs.zip"), zip).unwrap();
+    for command in [
+        "config promote prod test",
+        "restore backup --configs-of prod --as test",
+        "import zip configs.zip -n test --policy overwrite",
+    ] {
+        let shown = site.admin(&format!("{command} --dry-run"), "");
+        assert!(shown.contains(&format!("\n {STORED}-pool: 10\n")), "{shown}");
+        assert!(!shown.contains(VALUE) && !shown.contains("of-test"), "{shown}");
     }
 }
 

@@ -1,4 +1,7 @@
-//! Plans for promotions, the clone routes and the comparison, with environment-specific keys.
+//! Plans for promotions and restores, the clone and import routes, and the comparison, with environment-specific keys.
+
+use support::http::build_zip;
+use support::test_server::CONSOLE_AUTH_DISABLED;
 
 use super::*;
 
@@ -216,6 +219,200 @@ async fn clone_routes_of_nacos_keep_marked_keys() {
         assert_eq!(site.content("prod", "new.yaml").await, TEST_CONTENT);
         assert_eq!(site.content("prod", "shop.yaml").await, PROMOTED_CONTENT);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn release_fails_if_marks_have_changed_since_the_plan() {
+    for level in ["9", "10"] {
+        let server =
+            TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", level)]).await;
+        let request = |method: &str, path: &str| server.request(method, &format!("/nacos/v3/console/{path}"));
+        let mut changes = Vec::new();
+        for (id, content) in [
+            ("test", TEST_CONTENT),
+            ("prod", PROD_CONTENT),
+            ("common", PROD_CONTENT),
+        ] {
+            let name = [("customNamespaceId", id), ("namespaceName", id)];
+            request("POST", "core/namespace").query(&name).await.assert_ok();
+            changes.push(config_change(id, "shop.yaml", Some(content)));
+        }
+        let release = |body: Value| request("POST", "rnacos/releases").json(body);
+        release(json!({"changes": changes})).await.assert_ok();
+        let link = request("PUT", "rnacos/namespaces/parent?namespaceId=prod&parent=common");
+        link.await.assert_ok();
+
+        let promotion = json!({"sourceNamespaceId": "test", "targetNamespaceId": "prod"});
+        let plan = request("POST", "rnacos/configs/promotion")
+            .json(promotion)
+            .await
+            .data();
+        let change = &plan["items"][0]["change"];
+        assert_eq!(change["content"], TEST_CONTENT);
+        assert_eq!(change.get("baseMarks").is_some(), level == "10", "{change}");
+
+        let marked = if level == "10" {
+            ["test", "prod", "common"].as_slice()
+        } else {
+            &[]
+        };
+        for &namespace in marked {
+            let edit_marks = |action: &str| {
+                request("PUT", "rnacos/namespaces")
+                    .query(&[("namespaceId", namespace), (action, r#"["db.host"]"#)])
+            };
+            edit_marks("allow").await.assert_ok();
+            for path in ["rnacos/releases", "rnacos/proposals"] {
+                let body = json!({"changes": [change], "reason": "why"});
+                let rejected = request("POST", path).json(body).await;
+                assert_eq!(rejected.status, 409, "{namespace}: {rejected:?}");
+                assert!(
+                    rejected.body.contains("keys have changed since the plan"),
+                    "{rejected:?}"
+                );
+            }
+            edit_marks("forbid").await.assert_ok();
+        }
+        release(json!({"changes": [change]})).await.assert_ok();
+        server.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kept_key_stays_absent_on_every_route() {
+    let site = ReleaseFixture::with_marked_key().await;
+    site.release(json!({"changes": [
+        config_change("test", "shop.yaml", Some("db:\n  host: mysql.test\n  port: 1\npool: 20\n")),
+        config_change("prod", "shop.yaml", Some("db:\n  port: 1\npool: 10\n")),
+    ]}))
+    .await;
+    let without_host = "db:\n  port: 1\npool: 20\n";
+
+    let held = site.plan(json!({"pattern": "shop"})).await;
+    assert_eq!(actions(&held), json!([["shop.yaml", "hold", "no-target-value"]]));
+    for request in [
+        json!({"pattern": "shop", "keptKeys": ["db.host"]}),
+        json!({"configs": [{"groupName": "g", "dataId": "shop.yaml", "keptKeys": ["db.host"]}]}),
+    ] {
+        let plan = site.plan(request).await;
+        assert_eq!(plan["items"][0]["change"]["content"], without_host, "{plan}");
+    }
+
+    let kept = encode_form(&[("keptKeys", r#"["db.host"]"#)]);
+    let route = format!("/v3/admin/cs/config/clone?namespaceId=prod&policy=OVERWRITE&{kept}");
+    let ids = json!([{"cfgId": held["items"][0]["source"]["id"]}]).to_string();
+    assert_eq!(
+        site.send(&site.admin, "POST", &route, &ids).await.1["succCount"],
+        1
+    );
+    assert_eq!(site.content("prod", "shop.yaml").await, without_host);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_lists_the_selected_entries_of_the_ai_registry() {
+    let site = ReleaseFixture::open().await;
+    for kind in ["agent", "mcp", "prompt"] {
+        let path = ai_publish_path(kind, "test", "1.0.0", "pay.example");
+        assert_eq!(site.send(&site.admin, "POST", &path, "").await.0, 200, "{kind}");
+    }
+    let skipped = |name| json!({"name": name, "action": "skip", "reason": "ai-entry"});
+    assert_eq!(
+        site.plan(json!({})).await["entries"],
+        json!(["agent/pay", "mcp/pay", "prompt/pay"].map(skipped))
+    );
+    assert_eq!(
+        site.plan(json!({"pattern": "shop"})).await["entries"],
+        Value::Null
+    );
+
+    let reader = site.add_user("reader", "*:g:config/*", "r").await;
+    let (status, plan) = site.try_plan(&reader, json!({})).await;
+    assert_eq!((status, &plan["entries"]), (200, &Value::Null), "{plan}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_is_planned_in_pages_with_what_the_user_may_read() {
+    let site = ReleaseFixture::with_marked_key().await;
+    site.release(json!({"changes": [config_change("prod", "hidden.yaml", Some("pool: classified\n"))]}))
+        .await;
+    let reader = site.add_user("reader", "prod:g:config/shop.yaml", "r").await;
+    let plan_restore = async |names: &[&str], more: Value| {
+        let configs = Vec::from_iter(names.iter().map(|name| {
+            json!({
+                "groupName": "g", "dataId": name, "content": TEST_CONTENT,
+                "type": "text", "appName": "", "configTags": "", "encryptedDataKey": "", "secretVersions": {},
+            })
+        }));
+        let request = json!({
+            "sourceNamespaceId": "test", "targetNamespaceId": "prod", "selection": "all", "configs": configs,
+        });
+        let body = merge_json_objects(request, more).to_string();
+        let (status, plan) = site
+            .send(&reader, "POST", "/v3/admin/rnacos/configs/restore", &body)
+            .await;
+        assert_eq!(status, 200, "{plan}");
+        plan
+    };
+
+    let plan = plan_restore(&["shop.yaml", "hidden.yaml", "absent.yaml"], json!({})).await;
+    assert_eq!(
+        actions(&plan),
+        json!([
+            ["shop.yaml", "hold", "marked-values"],
+            ["hidden.yaml", "hold", "no-access"],
+            ["absent.yaml", "hold", "no-access"]
+        ])
+    );
+    assert_eq!(plan["items"][0]["heldKeys"], json!(["db.host"]));
+    assert!(!plan.to_string().contains("classified"), "{plan}");
+
+    for allowed in [
+        json!({"confirmedKeys": ["db.host"]}),
+        json!({"sourceNamespaceId": "prod"}),
+    ] {
+        let plan = plan_restore(&["shop.yaml"], allowed).await;
+        assert_eq!(plan["items"][0]["before"]["content"], PROD_CONTENT, "{plan}");
+        assert_eq!(plan["items"][0]["change"]["content"], TEST_CONTENT, "{plan}");
+    }
+
+    let names = vec!["absent.yaml"; 1_001];
+    let page = plan_restore(&names, json!({})).await;
+    assert_eq!(page["total"], 1_001);
+    assert_eq!(page["items"].as_array().map(Vec::len), Some(1_000));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn import_route_shows_diffs_only_to_readers_in_a_dry_run() {
+    let site = ReleaseFixture::with_marked_key().await;
+    let zip = build_zip(&[("g/shop.yaml", TEST_CONTENT.as_bytes())]);
+    let import = async |token: &str, more: &[(&str, &str)]| {
+        let target = "/nacos/v3/console/cs/config/import?namespaceId=prod&policy=OVERWRITE";
+        let request = site.server.request("POST", target).query(more);
+        request.token(token).file(&zip).await.data()
+    };
+    let dry_run = ("dryRun", "true");
+    let confirmed = ("confirmedKeys", r#"["db.host"]"#);
+
+    // The file names no namespace, so it counts as one from another namespace.
+    let held = import(&site.admin, &[dry_run]).await;
+    assert_eq!(held["failData"][0]["reason"], "environment-keys", "{held}");
+
+    let planned = import(&site.admin, &[dry_run, confirmed]).await;
+    assert_eq!(
+        planned["plannedData"][0]["diff"],
+        "--- prod/g/shop.yaml\n+++ prod/g/shop.yaml\n@@ -1,3 +1,3 @@\n db:\n-  host: mysql.prod\n-pool: 10\n\
+         +  host: mysql.test\n+pool: 20\n"
+    );
+
+    let writer = site.add_user("writer", "prod:*:*", "w").await;
+    let planned = import(&writer, &[dry_run, confirmed]).await;
+    let without_diff = json!({"dataId": "shop.yaml", "group": "g", "message": "overwrite"});
+    assert_eq!(planned["plannedData"], json!([without_diff]));
+    assert_eq!(site.content("prod", "shop.yaml").await, PROD_CONTENT);
+
+    let written = import(&site.admin, &[confirmed]).await;
+    assert_eq!(written, json!({"succCount": 1, "skipCount": 0}));
+    assert_eq!(site.content("prod", "shop.yaml").await, TEST_CONTENT);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -109,6 +109,40 @@ def encrypted_config_is_copied_with_key_or_not_at_all(fixture: Fixture) -> None:
     equal(remote.config("to/g/plain.yaml").content, "a: 1\n", "the unencrypted config")
 
 
+def promotion_is_planned_without_the_server(fixture: Fixture) -> None:
+    remote = fixture.remote
+    remote.add_namespace("dev")
+    remote.add_namespace("prod")
+    remote.put("dev/g/app.yaml", "a: 2\n")
+    remote.put("prod/g/app.yaml", "a: 1\n", desc="Prices")
+    remote.put("dev/g/shop-dev.yaml", "b: 2\n")
+    remote.put("prod/g/shop-prod.yaml", "b: 1\n")
+    remote.put("dev/mapping/com.example.Api", "shop")
+    promote = "config", "promote", "dev", "prod"
+
+    plan = fixture.on_remote(*promote, "--dry-run", code=1)
+    must_contain(plan, "-a: 1\n+a: 2\n", "the target has shop-prod.yaml", "not copied: 1 config that Dubbo")
+
+    fixture.on_remote(*promote, "--map-suffix", "dev=prod", "--yes")
+    promoted = remote.config("prod/g/app.yaml")
+    equal((promoted.content, promoted.attributes.get("desc")), ("a: 2\n", "Prices"), "content and description")
+    equal(remote.config("prod/g/shop-prod.yaml").content, "b: 2\n", "the content with the other suffix")
+    for name in "prod/g/shop-dev.yaml", "prod/mapping/com.example.Api":
+        check(not remote.has(name), f"{name} was created")
+
+
+def restore_is_planned_without_the_server(fixture: Fixture) -> None:
+    fixture.write("saved", "a: 1\n")
+    fixture.on_node("config", "put", "app.yaml", "saved")
+    fixture.on_node("backup", "all.backup")
+    fixture.remote.put(APP, "a: 2\n")
+    restore = "restore", "all.backup", "--configs-of", "public", "--yes"
+
+    must_contain(fixture.on_remote(*restore), "-a: 2\n+a: 1\n")
+    equal(fixture.remote.config(APP).content, "a: 1\n", "the content")
+    must_contain(fixture.on_remote(*restore), "0 changed, 0 deleted, 1 unchanged")
+
+
 def rollback_restores_encrypted_data_key(fixture: Fixture) -> None:
     fixture.remote.put(APP, "CIPHER1", "KEY1", **ATTRIBUTES)
     fixture.remote.put(APP, "CIPHER2", "KEY2", **ATTRIBUTES)
@@ -157,6 +191,8 @@ CASES: dict[Case, list[Version]] = {
     edit_merges_concurrent_publish: [NACOS_3_0, NACOS_2_4],
     new_content_keeps_attributes: [NACOS_3_0, NACOS_2_4],
     encrypted_config_is_copied_with_key_or_not_at_all: [NACOS_3_0, NACOS_2_4, NACOS_2_2],
+    promotion_is_planned_without_the_server: [NACOS_3_0, NACOS_2_4],
+    restore_is_planned_without_the_server: [NACOS_3_0, NACOS_2_4],
     rollback_restores_encrypted_data_key: [NACOS_3_0, NACOS_2_4],
     all_list_pages_are_read: [NACOS_3_0, NACOS_2_4, NACOS_2_2, R_NACOS],
     services_are_shown_completely: [NACOS_3_0, NACOS_2_4, NACOS_2_2],
