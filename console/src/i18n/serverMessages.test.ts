@@ -9,6 +9,7 @@ import { server } from './zh/serverMessages';
 /** Where messages that a page can show are written. */
 const SHOWN = [
   'crates/http/src',
+  'crates/planner/src',
   'crates/service/src',
   'crates/sync/src',
   ...[
@@ -18,7 +19,7 @@ const SHOWN = [
     'ai/prompts_and_skills.rs',
     'ai/skill.rs',
     'api/links.rs',
-    'api/promotion.rs',
+    'api/promotion',
     'application_data.rs',
     'archive',
     'config',
@@ -146,6 +147,12 @@ test('server syntax errors are fully translated', () => {
   expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
   expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
   expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');
+});
+
+test('the cause of a hold is translated with its side and its syntax error', () => {
+  expect(localizeMessage('the target has db.host more than once')).toBe('目标中多次出现 db.host');
+  const cause = localizeMessage('the source contains no valid YAML, line 1, column 2: missing closing quote');
+  expect(cause).toBe('来源中有 YAML 语法错误，第 1 行第 2 列：引号没有结束');
 });
 
 test('browser syntax errors are translated', () => {

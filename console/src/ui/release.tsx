@@ -104,6 +104,8 @@ export interface ReleaseProps<Answer> {
   onDone?: (outcome: Outcome<Answer>) => unknown;
   /** Handles a conflict. By default all queries are refetched, which updates `changes`. */
   onConflict?: (input: ReleaseInput) => unknown;
+  /** Explains a conflict, if it can have another cause than a changed config. */
+  conflictText?: string;
   onClose: () => void;
 }
 
@@ -428,7 +430,18 @@ type Plan<Answer> = Pick<
 
 /** Sends the release, then opens the proposal or the gray release, or shows a notice. */
 function useMaking<Answer>(
-  { changes: wanted = [], send: own, isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>,
+  {
+    changes: wanted = [],
+    send: own,
+    isValid,
+    atOnce,
+    done,
+    back,
+    onDone,
+    onConflict,
+    conflictText,
+    onClose,
+  }: ReleaseProps<Answer>,
   { changes, startsGray, send, lookAgain, freeze }: Plan<Answer>,
 ) {
   const { t } = useTranslation();
@@ -437,9 +450,9 @@ function useMaking<Answer>(
   const notify = useNotify();
   const [state, setState] = useState({ busy: false, error: '', hasFailed: false });
   const { isOutdated, announceUpdate } = useReviewedBases(own ? [] : wanted);
-  const conflictMessage = t(
-    'Nothing was published because another user changed this in the meantime. Review the diff again.',
-  );
+  const conflictMessage =
+    conflictText ??
+    t('Nothing was published because another user changed this in the meantime. Review the diff again.');
 
   const leadOn = async (answer: Answer): Promise<void> => {
     const { release, proposal, warnings } = releasedIn(answer);

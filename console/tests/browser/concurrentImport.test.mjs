@@ -37,7 +37,7 @@ for (const [situation, dataId, reviewedContent] of [
 
     await at.server.publish(dataId, HOTFIX);
     await dialog.getByRole('button', { name: 'Import', exact: true }).click();
-    await dialog.getByText('another user changed this in the meantime').waitFor();
+    await dialog.getByText('have changed since the plan was made').waitFor();
     assert.equal(await at.server.read(dataId), HOTFIX);
 
     await confirm(page, 'Import');

@@ -227,7 +227,6 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show diff' }).click();
   await dialog.getByLabel('Current version').getByText('new').waitFor();
   await dialog.getByLabel('After').getByText('old').waitFor();
-  assert.equal(await dialog.getByText('only here').count(), 0, 'the file does not name the description');
   await shoot(page, 'import-difference');
   await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);

@@ -1,7 +1,7 @@
-// Promotions and clones show and apply the server's plan: preserved keys, held-back configs and confirmed keys.
+// Promotions, clones and zip imports show and apply the server's plan: preserved keys, held-back configs and confirmed keys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, release, releasing, setUp, shoot, visit } from './server.mjs';
+import { confirm, release, releasing, selectImportFile, setUp, shoot, visit } from './server.mjs';
 import { looksGood } from './visualChecks.mjs';
 
 const at = setUp({
@@ -15,13 +15,18 @@ const PHONE = { viewport: { width: 400, height: 800 } };
 const put = (namespaceId, dataId, content, more) => at.server.publish(dataId, content, { namespaceId, ...more });
 const read = (namespaceId, dataId, group = 'DEFAULT_GROUP') => at.server.read(dataId, group, namespaceId);
 const heldConfig = (page, dataId) => page.getByRole('group', { name: `DEFAULT_GROUP/${dataId}` });
+const decide = (within, key, label) => within.getByRole('combobox', { name: key }).selectOption({ label });
+const mark = (namespaceId, keys) =>
+  at.server.ask('PUT', '/v3/console/rnacos/namespaces', { namespaceId, allow: JSON.stringify(keys) });
+
+const PLAN_OUTDATED = /^Nothing was published because the target or the environment-specific keys have changed/;
 
 /** Creates the namespaces NAME-test and NAME-prod, and marks keys in the first. */
 async function environments(name, keys) {
   const ids = [`${name}-test`, `${name}-prod`];
   for (const id of ids)
     await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
-  await at.server.ask('PUT', '/v3/console/rnacos/namespaces', { namespaceId: ids[0], allow: JSON.stringify(keys) });
+  if (keys) await mark(ids[0], keys);
   return ids;
 }
 
@@ -40,7 +45,7 @@ async function openClone(from, options) {
 }
 
 releasing('a key without a value in the target holds its config back until that key is confirmed', async () => {
-  const [from, to] = await environments('keys', ['db', 'queue']);
+  const [from, to] = await environments('keys', ['db', 'queue', 'password']);
   await put(from, 'shop.properties', 'db.host=test\ndb.user=tess\nqueue=test\npool=2\n');
   await put(to, 'shop.properties', 'db.host=prod\npool=1\n');
   await put(from, 'other.properties', 'queue=test\n');
@@ -50,14 +55,17 @@ releasing('a key without a value in the target holds its config back until that 
   const shop = heldConfig(page, 'shop.properties');
   await dialog.getByRole('heading', { name: '2 configs are held back' }).waitFor();
   await shop.getByText(`${to} has no value for these environment-specific keys:`).waitFor();
+  await dialog.getByText('The environment-specific key password matches no key').waitFor();
 
-  await shop.getByLabel(`Use the value from ${from} for queue`).check();
+  await decide(shop, 'queue', `Use the value from ${from}`);
   await dialog.locator('[type=submit]:enabled').waitFor();
   assert.equal(await dialog.getByRole('heading', { name: /^shop\.properties/ }).count(), 0);
-  await shop.getByLabel(`Use the value from ${from} for db.user`).check();
+  await decide(shop, 'db.user', `Use the value from ${from}`);
   await dialog.getByRole('heading', { name: '1 config is held back' }).waitFor();
   await dialog.getByText(/keep their values:.*shop\.properties \(db\.host\)/).waitFor();
-  await dialog.getByText(/get the values of the source:.*shop\.properties \(db\.user, queue\)/).waitFor();
+  await dialog
+    .getByText(/get the values of the source, or are removed:.*shop\.properties \(db\.user, queue\)/)
+    .waitFor();
   await looksGood(page, 'promotion-held');
 
   if (await release(page, `Publish to ${to}`)) await page.getByText('1 config was held back.').waitFor();
@@ -75,13 +83,14 @@ releasing('confirming all keys without a value never overwrites a config that ca
   const { page, wrong } = await openPromotion(from, to);
   await page.getByText('There is nothing to publish.').waitFor();
   assert.ok(await page.getByRole('dialog').locator('[type=submit]').isDisabled());
-  await page.getByLabel('Confirm all 4 keys that have no value in the target').check();
+  await page.getByLabel('Use the values of the source for all 4 keys that have no value in the target').check();
   await release(page, `Publish to ${to}`);
   assert.equal(await read(to, 'b.yaml'), 'db:\n  host: test\n  user: tess\n');
   assert.equal(await read(to, 'broken.yaml'), 'db:\n  host: prod\npool: [');
 
   await page.getByRole('button', { name: 'broken.yaml' }).click();
   await page.getByText(/^Held back: The source or the target cannot be parsed/).waitFor();
+  await page.getByText(/^Details: The target contains no valid YAML/).waitFor();
   await looksGood(page, 'comparison-held');
   await page.getByRole('button', { name: `Promote ${from} to ${to}…` }).click();
   await heldConfig(page, 'broken.yaml').getByLabel(`Publish anyway, with the values from ${from}`).check();
@@ -95,16 +104,112 @@ test('a value that the target gets after the review is kept, although its key wa
   await put(from, 'shop.yaml', 'host: test\npool: 2\n');
   const { page, wrong } = await openPromotion(from, to);
   const dialog = page.getByRole('dialog');
-  await dialog.getByLabel(`Use the value from ${from} for host`).check();
+  await decide(dialog, 'host', `Use the value from ${from}`);
   const publish = dialog.getByRole('button', { name: `Publish to ${to}`, disabled: false });
   await publish.waitFor();
 
   await put(to, 'shop.yaml', 'host: prod\npool: 1\n');
   await publish.click();
-  await dialog.getByText(/^Nothing was published because another user changed this/).waitFor();
+  await dialog.getByText(PLAN_OUTDATED).waitFor();
   await dialog.getByText('These environment-specific keys keep their values:').waitFor();
   await confirm(page, `Publish to ${to}`);
   assert.equal(await read(to, 'shop.yaml'), 'host: prod\npool: 2\n');
+  assert.deepEqual(wrong, []);
+});
+
+test('a key that is marked while the dialog is open keeps its value', async () => {
+  const [from, to] = await environments('late');
+  await put(from, 'shop.yaml', 'host: test\npool: 2\n');
+  await put(to, 'shop.yaml', 'host: prod\npool: 1\n');
+  const { page, wrong } = await openPromotion(from, to);
+  const dialog = page.getByRole('dialog');
+  const publish = dialog.getByRole('button', { name: `Publish to ${to}`, disabled: false });
+  await publish.waitFor();
+
+  await mark(to, ['host']);
+  await publish.click();
+  await dialog.getByText(PLAN_OUTDATED).waitFor();
+  await dialog.getByText(/keep their values:.*host/).waitFor();
+  assert.equal(await read(to, 'shop.yaml'), 'host: prod\npool: 1\n');
+  await confirm(page, `Publish to ${to}`);
+  assert.equal(await read(to, 'shop.yaml'), 'host: prod\npool: 2\n');
+  assert.deepEqual(wrong, []);
+});
+
+test('an item of the target can stay, a key can stay absent, and a missing secret holds back only its config', async () => {
+  const [from, to] = await environments('items', ['replicas[*].url', 'host']);
+  const replica = (name, url) => `  - name: ${name}\n    url: ${url}\n`;
+  const replicas = `replicas:\n${replica('a', 'prod-a')}${replica('b', 'prod-b')}`;
+  await put(from, 'db.yaml', `pool: 2\nreplicas:\n${replica('a', 'test-a')}`);
+  await put(to, 'db.yaml', `pool: 1\n${replicas}`);
+  await put(from, 'cache.properties', 'host=test\nsize=2\n');
+  await put(to, 'cache.properties', 'size=1\n');
+  await at.server.askJson('/v3/admin/rnacos/secrets', { namespaceId: from, name: 'mail', value: 'hush' });
+  await put(from, 'mail.yaml', 'password: ${rnacos.secret.mail}');
+  const { page, wrong } = await openPromotion(from, to);
+  await page.getByRole('heading', { name: '3 configs are held back' }).waitFor();
+  await heldConfig(page, 'mail.yaml')
+    .getByText(/^It uses secrets that items-prod does not have.*: mail\b/)
+    .waitFor();
+  await heldConfig(page, 'db.yaml').getByText(`Only ${to} has the list items`).waitFor();
+
+  await decide(heldConfig(page, 'db.yaml'), 'replicas[1].url', 'Keep the item');
+  await decide(heldConfig(page, 'cache.properties'), 'host', 'Leave it out');
+  await page.getByRole('heading', { name: '1 config is held back' }).waitFor();
+  await confirm(page, `Publish to ${to}`);
+  assert.equal(await read(to, 'db.yaml'), `pool: 2\n${replicas}`);
+  assert.equal(await read(to, 'cache.properties'), 'size=2\n');
+  assert.equal(await read(to, 'mail.yaml'), undefined);
+  assert.deepEqual(wrong, []);
+});
+
+test('a config with the suffix of another environment is held back, and a clone can update its counterpart', async () => {
+  const [from, to] = await environments('suffix', ['host']);
+  await put(from, 'shop-test.yaml', 'host: test\npool: 2\n');
+  await put(to, 'shop-prod.yaml', 'host: prod\npool: 1\n');
+  await put(from, 'com.example.Orders', 'shop', { groupName: 'mapping' });
+  const promotion = await openPromotion(from, to);
+  await promotion.page.getByLabel('Also copy the configs that applications write').check();
+  await promotion.page.getByRole('heading', { name: /^com\.example\.Orders/ }).waitFor();
+  await heldConfig(promotion.page, 'shop-test.yaml').getByText('The target has shop-prod.yaml').waitFor();
+
+  const { page, wrong } = await visit(at, `configs?namespaceId=${from}`);
+  await page.getByRole('checkbox', { name: /^Select shop-test/ }).check();
+  await page.getByRole('button', { name: 'Clone…' }).click();
+  await page.getByLabel('Target namespace').selectOption(to);
+  await page.getByLabel('New Data ID').fill('shop-prod.yaml');
+  await page.getByLabel('If a config exists').selectOption('Overwrite');
+  await page.getByRole('heading', { name: /^shop-prod\.yaml/ }).waitFor();
+  await confirm(page, 'Clone');
+  assert.equal(await read(to, 'shop-prod.yaml'), 'host: prod\npool: 2\n');
+  assert.deepEqual([...promotion.wrong, ...wrong], []);
+});
+
+test('a zip import shows its diffs, and holds back only the config that would change a marked value', async () => {
+  const [from, to] = await environments('zip');
+  await put(from, 'db.yaml', 'host: test\n');
+  await put(to, 'db.yaml', 'host: prod\n');
+  await mark(to, ['host']);
+  const content = 'title: <b>sale</b>\npassword: hunter2\n';
+  await put(from, 'page.yaml', content);
+  const exported = await fetch(`${at.server.address}/v3/console/cs/config/export2?namespaceId=${from}`, {
+    headers: { accessToken: at.server.token },
+  });
+  const { page, wrong } = await visit(at, `configs?namespaceId=${to}`);
+  const dialog = page.getByRole('dialog');
+  await selectImportFile(page, 'configs.zip', Buffer.from(await exported.arrayBuffer()));
+  await dialog.getByLabel('If a config exists').selectOption('Overwrite');
+  await dialog.getByText('Held back: 1').waitFor();
+  await dialog.getByText('To be written: 1').waitFor();
+  assert.equal(await dialog.getByText('sale').count(), 0);
+
+  await dialog.getByRole('button', { name: 'Show diff' }).press('Enter');
+  await dialog.getByLabel('After').getByText('<b>sale</b>').waitFor();
+  await dialog.getByRole('button', { name: 'Show passwords' }).waitFor();
+  assert.doesNotMatch(await page.content(), /hunter2/);
+  await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+  await dialog.getByText('Wrote 1 config.').waitFor();
+  assert.deepEqual([await read(to, 'db.yaml'), await read(to, 'page.yaml')], ['host: prod\n', content]);
   assert.deepEqual(wrong, []);
 });
 
@@ -170,13 +275,13 @@ releasing('a clone keeps the values of the target, and a confirmation does not a
   await put(to, 'old.yaml', 'host: prod\npool: 1\n');
   const { page, wrong } = await openClone(from);
   const dialog = page.getByRole('dialog');
-  const host = heldConfig(page, 'new.yaml').getByRole('checkbox');
+  const host = heldConfig(page, 'new.yaml').getByRole('combobox');
   await dialog.getByLabel('Target namespace').selectOption('public');
-  await host.check();
+  await host.selectOption({ label: `Use the value from ${from}` });
   await dialog.getByLabel('Target namespace').selectOption(to);
   await dialog.getByLabel('If a config exists').selectOption('Overwrite');
   await dialog.getByText('These environment-specific keys keep their values:').waitFor();
-  assert.equal(await host.isChecked(), false);
+  assert.equal(await host.inputValue(), '');
   await looksGood(page, 'clone');
   await release(page, 'Clone');
   assert.equal(await read(to, 'old.yaml'), 'host: prod\npool: 2\n');
@@ -193,7 +298,7 @@ releasing('a clone with a new name needs a confirmation only in another namespac
   await dialog.getByRole('heading', { name: /^cart\.yaml/ }).waitFor();
   assert.equal(await dialog.getByRole('region', { name: 'Held back' }).count(), 0);
   await dialog.getByLabel('Target namespace').selectOption(to);
-  await heldConfig(page, 'cart.yaml').getByLabel(`Use the value from ${from} for host`).check();
+  await decide(heldConfig(page, 'cart.yaml'), 'host', `Use the value from ${from}`);
   await release(page, 'Clone');
   assert.deepEqual([await read(to, 'cart.yaml'), await read(to, 'shop.yaml')], ['host: test\n', undefined]);
   assert.deepEqual(wrong, []);
@@ -208,6 +313,8 @@ test('a new namespace gets no environment-specific value, secret reference or Du
   await put(from, 'mail.yaml', 'password: ${rnacos.secret.mail}');
   const serverSpecification = JSON.stringify({ name: 'files', protocol: 'stdio', versionDetail: { version: '1.0.0' } });
   await at.server.ask('POST', '/v3/admin/ai/mcp', { namespaceId: from, mcpName: 'files', serverSpecification });
+  const prompt = { namespaceId: from, promptKey: 'greeting', version: '1.0.0', template: 'Hello' };
+  await at.server.ask('POST', '/v3/admin/ai/prompt', prompt);
 
   const { page, wrong } = await visit(at, 'namespaces');
   const dialog = page.getByRole('dialog');
@@ -217,9 +324,10 @@ test('a new namespace gets no environment-specific value, secret reference or Du
   await dialog.getByLabel('Clone configs from').selectOption(from);
   await shoot(page, 'new-namespace');
   await dialog.getByRole('button', { name: 'Create and review configs…' }).click();
-  await heldConfig(page, 'db.properties').getByLabel(`Use the value from ${from} for db.host`).waitFor();
+  await heldConfig(page, 'db.properties').getByRole('combobox', { name: 'db.host' }).waitFor();
   await heldConfig(page, 'mail.yaml').getByText('It uses secrets that Fresh does not have.').waitFor();
   await dialog.getByText(/^Skipped, because applications write them:.*com\.example\.Orders/).waitFor();
+  await dialog.getByText(/^These prompts and skills are not copied:.*greeting/).waitFor();
   await looksGood(page, 'new-namespace-plan');
 
   await dialog.getByRole('button', { name: 'Clone MCP servers and agents…' }).click();

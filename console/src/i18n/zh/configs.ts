@@ -323,8 +323,6 @@ export const configs: Record<string, string> = {
   'New Data ID': '新的 Data ID',
   'Same as the source': '与源配置相同',
   'New group': '新的分组',
-  'Several selected configs would become {{name}}. Select only one of them.':
-    '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
   'Configs that this address listens to': '该地址监听的配置',
   'None. The address must match exactly.': '无。地址需要完全匹配。',
   'Instances and config listeners by IP address, in all namespaces.':

@@ -118,9 +118,6 @@ export const namespaces: Record<string, string> = {
   'Only clients that use exactly this ID see what is on this page.': '只有使用此 ID 的客户端才能看到本页的内容。',
   'Open in {{id}}': '在 {{id}} 中打开',
   'All other values in {{to}} are overwritten.': '{{to}} 中的其他值都会被覆盖。',
-  'These environment-specific keys match nothing here:': '以下环境专属配置项在这些配置中没有匹配项：',
-  'List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.':
-    '列表项按 id 或 name 匹配。请为所有列表项标记该键，例如 routes[*].uri。',
   'Service mappings that Dubbo writes': 'Dubbo 写入的服务映射',
   'Metadata that Dubbo writes': 'Dubbo 写入的元数据',
   'MCP servers and agents': 'MCP 服务和智能体',

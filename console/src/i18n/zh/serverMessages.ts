@@ -1,5 +1,6 @@
 import { registry } from './serverRemoteRegistry';
 import { aiMessages } from './serverAi';
+import { copyMessages } from './serverCopies';
 import { linkMessages } from './serverLinks';
 import { syncMessages } from './serverLiveSync';
 import { secretMessages } from './serverSecrets';
@@ -11,6 +12,7 @@ import { secretMessages } from './serverSecrets';
 export const server: Record<string, string> = {
   ...registry,
   ...aiMessages,
+  ...copyMessages,
   ...linkMessages,
   ...syncMessages,
   ...secretMessages,
@@ -176,10 +178,8 @@ export const server: Record<string, string> = {
   "invalid action '{}': expected approve, reject, withdraw, comment, schedule or publish":
     '操作 {1} 不是 approve、reject、withdraw、comment、schedule 或 publish',
   'the request body must be a JSON promotion request: {}': '请求内容不是有效的跨环境发布请求：{1}',
-  'a promotion cannot have both `configs` and `pattern`': '跨环境发布不能同时指定 configs 和 pattern',
   'a promotion can name at most {} configs': '一次跨环境发布最多指定 {1} 个配置',
   'invalid cursor: use the `nextCursor` of a plan': 'cursor 无效：请使用计划返回的 nextCursor',
-  'several selected configs would become {}: select only one of them': '多个选中的配置都会成为 {1}：请只选择其中一个',
   'at most {} keys of 1 to {} bytes can be confirmed': '最多可以确认 {1} 个配置项，每个长度为 1 到 {2} 字节',
   'the request body must be a JSON array of items: {}': '请求内容不是条目的 JSON 列表：{1}',
   'variables must be a JSON array of variables: {}': 'variables 不是变量的 JSON 列表：{1}',

@@ -85,8 +85,6 @@ export const secretMessages: Record<string, string> = {
     '{1}：{2} 解析器会改变凭据 {3} 的值；请改用 {4} 引用它，并将其作为某个配置项的完整值，或换一个值',
   '{}: the value of secret {} is not valid {} in this place; refer to it as {}, as the whole value of a key, or choose another value':
     '{1}：凭据 {2} 的值在此位置不是有效的 {3}；请改用 {4} 引用它，并将其作为某个配置项的完整值，或换一个值',
-  'the configs are from namespace {}, and may replace the environment-specific keys of {}; copy them into another namespace, and promote them from there':
-    '这些配置来自命名空间 {1}，可能会替换 {2} 的环境专属配置项；请先复制到另一个命名空间，再从那里跨环境发布',
   '{}: references to secrets stay literal text: {}': '{1}：凭据引用仍是普通文本：{2}',
   'a config that you may not read': '一个你无权读取的配置',
   '{} no longer refers to secret {}, so applications do not get its current value':

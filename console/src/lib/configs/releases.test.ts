@@ -1,10 +1,19 @@
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Config, GrayVersion } from '../../api/configTypes';
 import { formatSchedule, sentence } from '../common/numberAndTimeFormat';
 import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './publishedVersions';
 import { readableSpecification } from '../ai/specificationText';
 import { partsOfReason } from '../audit/changeReasons';
-import { asGray, changeOf, changedAttributes, inBatches, inverse, isContentSelfContained, stepOf } from './releases';
+import {
+  asGray,
+  changeOf,
+  changedAttributes,
+  inBatches,
+  inverse,
+  isContentSelfContained,
+  sendChanges,
+  stepOf,
+} from './releases';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -60,6 +69,38 @@ test('a gray release creates a gray version, and its inverse stops it', () => {
     content: undefined,
     baseAttributes: { grayRuleExp: '10.0.0.1' },
   });
+});
+
+const planned = {
+  ...name,
+  content: 'a: 2',
+  md5: 'aa',
+  type: 'yaml',
+  appName: 'shop',
+  configTags: '',
+  encryptedDataKey: '',
+  secretVersions: {},
+  baseAttributes,
+  baseMarks: { namespaceIds: ['test', 'prod'], md5: 'bb' },
+};
+
+test('a planned change is sent as the server gave it, but its inverse is not', () => {
+  const change = { ...changeOf(name, config, 'a: 2'), planned };
+  expect(stepOf(change)).toEqual(planned);
+  expect(stepOf(inverse([change])[0]!).content).toBe('a: 1');
+});
+
+test('a planned change does not start as a gray release if its marks have changed', async () => {
+  const requests: unknown[] = [];
+  vi.stubGlobal('fetch', (_: string, { body }: { body: string }) => {
+    requests.push(JSON.parse(body));
+    return Promise.resolve(Response.json({ code: 20005, data: 'changed' }, { status: 409 }));
+  });
+  onTestFinished(() => void vi.unstubAllGlobals());
+
+  const grayRelease = asGray({ ...changeOf(name, config, 'a: 2'), planned }, grayKeyFor('beta', '10.0.0.1'));
+  await expect(sendChanges([grayRelease], { reason: '' })).rejects.toMatchObject({ status: 409 });
+  expect(requests).toEqual([{ reason: '', dryRun: true, changes: [planned] }]);
 });
 
 test('a large release is split by config count and content size', () => {

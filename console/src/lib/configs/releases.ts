@@ -61,10 +61,12 @@ export interface Change extends ConfigName {
   step?: GrayStep;
   /** The changed attributes were entered by the user, so the server applies the limits of a publish. */
   isEdit?: boolean;
+  /** The change as a plan of the server has it, with all its conditions. It is sent as it is. */
+  planned?: Schemas['PromotionChange'];
 }
 
 /** Attributes that a publish accepts. The server rejects other fields. */
-export const ATTRIBUTES = [
+const ATTRIBUTES = [
   'type',
   'appName',
   'configTags',
@@ -168,7 +170,13 @@ export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = fal
 /** The inverse changes, for display. */
 export const inverse = (changes: readonly Change[]): Change[] =>
   changes
-    .map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before }))
+    .map(one => ({
+      ...one,
+      step: undefined,
+      planned: undefined,
+      before: one.after,
+      after: one.md5 === '' ? null : one.before,
+    }))
     .reverse();
 
 export type AttributeChange = Schemas['AttributeChange'];
@@ -240,16 +248,19 @@ function sentAttributes({ md5, before, after }: Change): Attributes {
   return { ...Object.fromEntries(changed), grayType, grayRuleExp, grayPriority, secretVersions };
 }
 
-export const stepOf = (change: Change): Step => ({
-  ...sentAttributes(change),
-  ...nameOf(change),
-  grayName: change.grayName,
-  content: change.after?.content,
-  md5: change.md5,
-  // A version that does not exist yet has no attributes, although the preview compares it with the stable one.
-  baseAttributes: change.md5 === '' ? {} : baseAttributesOf(change),
-  copy: change.isEdit ? false : undefined,
-});
+export function stepOf(change: Change): Step {
+  if (change.planned) return change.planned;
+  return {
+    ...sentAttributes(change),
+    ...nameOf(change),
+    grayName: change.grayName,
+    content: change.after?.content,
+    md5: change.md5,
+    // A version that does not exist yet has no attributes, although the preview compares it with the stable one.
+    baseAttributes: change.md5 === '' ? {} : baseAttributesOf(change),
+    copy: change.isEdit ? false : undefined,
+  };
+}
 
 /** Maximum number of configs in one atomic release. */
 const STEPS_MAX = 1_000;
@@ -303,8 +314,11 @@ export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): 
 
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   const named = changes.find(change => change.step);
-  if (named) return sendRelease({ ...route, gray: { ...nameOf(named), ...named.step } });
-  return sendSteps(changes.map(stepOf), route);
+  if (!named) return sendSteps(changes.map(stepOf), route);
+
+  // A gray step has no field for the marks of a plan, so a dry run of the planned change checks them.
+  if (named.planned?.baseMarks && !route.dryRun) await sendSteps([named.planned], { ...route, dryRun: true });
+  return sendRelease({ ...route, gray: { ...nameOf(named), ...named.step } });
 }
 
 /** Replaces the changes of an open proposal, based on a given revision. */

@@ -8,7 +8,7 @@ export type PlanRequest = Omit<Schemas['PromotionRequest'], 'cursor'>;
 
 export type PlanItem = Schemas['PromotionItem'];
 
-export type Plan = Pick<Schemas['PromotionPlan'], 'items' | 'environmentKeys' | 'warnings'>;
+export type Plan = Required<Pick<Schemas['PromotionPlan'], 'items' | 'entries' | 'warnings'>>;
 
 /** Maximum number of configs that one request names. */
 const BATCH_SIZE = 1_000;
@@ -29,7 +29,7 @@ export async function fetchPlan(
   onProgress?: (read: number, total: number) => void,
 ): Promise<Plan> {
   const items: PlanItem[] = [];
-  const environmentKeys = new Set<string>();
+  const entries: Plan['entries'] = [];
   const warnings = new Set<string>();
   for (const batch of batchesOf(request)) {
     let cursor: string | undefined;
@@ -37,43 +37,51 @@ export async function fetchPlan(
       signal.throwIfAborted();
       const page = await postJson('v3/console/rnacos/configs/promotion', {}, { ...batch, cursor });
       items.push(...page.items);
-      for (const key of page.environmentKeys) environmentKeys.add(key);
+      entries.push(...(page.entries ?? []));
       for (const warning of page.warnings ?? []) warnings.add(warning);
       onProgress?.(items.length, request.configs?.length ?? page.total);
       cursor = page.nextCursor ?? undefined;
     } while (cursor);
   }
-  return { items, environmentKeys: [...environmentKeys], warnings: [...warnings] };
+  return { items, entries, warnings: [...warnings] };
 }
 
 /** The name of a config in the target. It is unique within a plan. */
 export const targetNameOf = ({ groupName, dataId }: PlanItem): string => `${groupName}/${dataId}`;
 
-/** Selects the config of an item for another plan, with the keys that may get the values of the source. */
-export const withConfirmedKeys = ({ source, groupName, dataId }: PlanItem, confirmedKeys: string[]) => ({
+/** Selects the config of an item for another plan. */
+export const selectionOf = ({ source, groupName, dataId }: PlanItem) => ({
   namespaceId: source.namespaceId,
   groupName: source.groupName,
   dataId: source.dataId,
   targetGroupName: groupName,
   targetDataId: dataId,
-  confirmedKeys,
 });
 
-/** A config with a missing secret is held back too, because the server would reject the whole release. */
-export const isHeldBack = (item: PlanItem): boolean => item.action === 'hold' || item.missingSecrets.length > 0;
+/** The plan with some items replaced by those of a later plan. */
+export function withItems(plan: Plan, replanned: readonly PlanItem[]): Plan {
+  const byName = new Map(replanned.map(item => [targetNameOf(item), item]));
+  return { ...plan, items: plan.items.map(item => byName.get(targetNameOf(item)) ?? item) };
+}
+
+export const isHeldBack = (item: PlanItem): boolean => item.action === 'hold';
 
 /** The changes of a plan, for the release dialog. */
 export function changesOf(items: readonly PlanItem[]): Change[] {
-  return items.flatMap(item => {
-    if (!item.change || isHeldBack(item)) return [];
-    const { namespaceId, groupName, dataId, md5 } = item.change;
-    const before = item.before ? plannedVersion(item.before) : null;
-    return [{ namespaceId, groupName, dataId, md5, before, after: plannedVersion(item.change) }];
+  return items.flatMap(({ change: planned, before: replaced }) => {
+    if (!planned) return [];
+    const { namespaceId, groupName, dataId, md5 } = planned;
+    const before = replaced ? plannedVersion(replaced) : null;
+    return [{ namespaceId, groupName, dataId, md5, before, after: plannedVersion(planned), planned }];
   });
 }
 
 /** Unlike other responses, a plan has `secretVersions` also for a config without secrets. */
-function plannedVersion({ content, secretVersions, ...attributes }: Schemas['ReplacedVersion']): Version {
+function plannedVersion({
+  content,
+  secretVersions,
+  ...attributes
+}: Omit<Schemas['ReplacedVersion'], 'lastChange'>): Version {
   const usesSecrets = Object.keys(secretVersions).length > 0;
   return versionOf(content, usesSecrets ? { ...attributes, secretVersions } : attributes);
 }

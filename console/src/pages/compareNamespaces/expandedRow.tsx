@@ -15,7 +15,7 @@ import { type Row, canPromote } from '../../lib/environments/comparison';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { HoldReason } from '../promotion/heldBack';
+import { HoldDetails, HoldReason } from '../promotion/holdReason';
 import { KeyList } from '../promotion/keyList';
 import { ByKey } from './differingKeys';
 
@@ -101,12 +101,12 @@ function Content({ row: { groupName, dataId, cells }, namespaceId }: { row: Row;
   );
 }
 
-/** The plan for one config. If it is held back, `confirmed` is the plan after all its keys are confirmed. */
+/** The plan for one config. If keys hold it back, `confirmed` is the plan after all of them are confirmed. */
 async function fetchPreview(source: ConfigName, to: string, signal: AbortSignal) {
   const planFor = async (confirmedKeys: string[]): Promise<PlanItem> =>
     (await fetchPlan({ targetNamespaceId: to, configs: [{ ...source, confirmedKeys }] }, signal)).items[0]!;
   const item = await planFor([]);
-  return { item, confirmed: item.action === 'hold' ? await planFor(['*']) : item };
+  return { item, confirmed: item.heldKeys.length > 0 ? await planFor(['*']) : item };
 }
 
 function PromotionPreview({ row: { groupName, dataId, cells }, from, to }: { row: Row; from: string; to: string }) {
@@ -122,13 +122,14 @@ function PromotionPreview({ row: { groupName, dataId, cells }, from, to }: { row
       {({ item, confirmed: { action, before, change } }) => (
         <InView>
           {isHeldBack(item) && (
-            <p className="bar warn">
-              <span>
+            <div className="pad stack">
+              <p className="warn">
                 <b>{t('Held back')}</b>
                 {punct(': ')}
                 <HoldReason item={item} to={to} /> <KeyList keys={item.heldKeys} />
-              </span>
-            </p>
+              </p>
+              <HoldDetails item={item} to={to} />
+            </div>
           )}
           {item.reason === 'ai-entry' && (
             <p className="bar second">{t('This config stores an MCP server or an agent, so promotion skips it.')}</p>
@@ -145,7 +146,7 @@ function PromotionPreview({ row: { groupName, dataId, cells }, from, to }: { row
               type={formatOf(change.type, dataId)}
               labels={[
                 t('{{place}} now', facts),
-                item.action === 'hold'
+                isHeldBack(item)
                   ? t('{{place}} with the values from {{from}}', facts)
                   : t('{{place}} after promotion from {{from}}', facts),
               ]}

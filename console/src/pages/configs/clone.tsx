@@ -27,7 +27,7 @@ export function Clone({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () =>
   const goal = staysInSource ? { ...selected, namespaceId: source } : selected;
   const request = {
     targetNamespaceId: goal.namespaceId,
-    onlyNew: isRenamed || goal.policy === 'SKIP',
+    onlyNew: goal.policy === 'SKIP',
     configs: chosen.map(({ namespaceId, groupName, dataId }) => ({
       namespaceId,
       groupName,
@@ -36,10 +36,6 @@ export function Clone({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () =>
       targetDataId: typed.dataId || undefined,
     })),
   };
-  const duplicate = chosen
-    .map(one => `${typed.groupName || one.groupName} / ${typed.dataId || one.dataId}`)
-    .sort()
-    .find((name, at, names) => name === names[at + 1]);
 
   const nameField = (field: keyof typeof typed, label: string) => (
     <Field name={label}>
@@ -53,28 +49,17 @@ export function Clone({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () =>
     </Field>
   );
   return (
-    <PromotionDialog
-      request={request}
-      isClone
-      isReady={goal.namespaceId !== '' && !duplicate && !isTyping}
-      onClose={onClose}
-    >
+    <PromotionDialog request={request} isClone isReady={goal.namespaceId !== '' && !isTyping} onClose={onClose}>
       <div className="clone-fields">
         <GoalFields
           label={t('Target namespace')}
           among={namespaces.filter(({ namespace }) => rights.any('r', 'config', namespace))}
-          onlyNew={isRenamed}
           goal={goal}
           onChange={setGoal}
         />
         {chosen.length === 1 && nameField('dataId', t('New Data ID'))}
         {nameField('groupName', t('New group'))}
       </div>
-      {duplicate && (
-        <p className="bad" role="alert">
-          {t('Several selected configs would become {{name}}. Select only one of them.', { name: duplicate })}
-        </p>
-      )}
     </PromotionDialog>
   );
 }

@@ -40,14 +40,12 @@ export function GoalFields({
   among,
   goal,
   canStop = false,
-  onlyNew = false,
   onChange,
 }: {
   label: string;
   among: Namespace[];
   goal: Goal;
   canStop?: boolean;
-  onlyNew?: boolean;
   onChange: (goal: Goal) => void;
 }) {
   const { t } = useTranslation();
@@ -64,11 +62,7 @@ export function GoalFields({
         </select>
       </Field>
       <Field name={t('If a config exists')}>
-        <select
-          disabled={onlyNew}
-          value={onlyNew ? 'SKIP' : goal.policy}
-          onChange={event => onChange({ ...goal, policy: event.target.value })}
-        >
+        <select value={goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
           <option value="SKIP">{t('Skip')}</option>
           <option value="OVERWRITE">{t('Overwrite')}</option>
           {canStop && <option value="ABORT">{t('Abort')}</option>}

@@ -1,20 +1,19 @@
 // The release dialog for the import and clone routes of Nacos, which accept or reject each config individually.
 
-import { useQuery } from '@tanstack/react-query';
-import { type ReactNode, useId, useRef, useState } from 'react';
+import { type ReactNode, Suspense, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError } from '../../api/requests';
 import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
-import { fetchNewestVersion } from '../../lib/configs/publishedVersions';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { punct } from '../../lib/common/punctuation';
-import { type Version, changeOf } from '../../lib/configs/releases';
 import { ReviewedOverwrites } from '../../lib/configs/reviewedOverwrites';
-import { Loaded } from '../../ui/queryStates';
+import { revealed } from '../../lib/text/invisibleChars';
 import { FormDialog } from '../../ui/dialogs';
 import { Release, type ReleaseProps } from '../../ui/release';
-import { Preview } from '../../ui/release/preview';
+
+const PlannedDiff = lazyComponent(() => import('./plannedDiff'), 'PlannedDiff');
 
 type Item = Schemas['TransferredConfig'];
 
@@ -29,13 +28,6 @@ function unlessRuled(result: Transferred): Transferred {
 
 /** Configs that a list names. */
 const LISTED_MAX = 200;
-
-/** The target namespace of an overwrite, and a loader for each config's new content. */
-interface Incoming {
-  namespaceId: string;
-  read: (item: Item) => Promise<Version>;
-  reviewed?: ReviewedOverwrites;
-}
 
 /** The existing configs that the user does not want to overwrite, each as `GROUP/DATA_ID`. */
 interface Exclusions {
@@ -58,32 +50,20 @@ function ExclusionButton({ item, exclusions: { names, onChange } }: { item: Item
   );
 }
 
-/** Reads both versions only when the user asks for the diff. */
-function Overwritten({ item, incoming: { namespaceId, read, reviewed } }: { item: Item; incoming: Incoming }) {
+function CollapsedDiff({ item, diff, namespaceId }: { item: Item; diff: string; namespaceId: string }) {
   const { t } = useTranslation();
-  const id = useId();
   const [shows, setShows] = useState(false);
-  const name = { namespaceId, groupName: item.group, dataId: item.dataId };
-  const queryFn = async () => {
-    const [now, { content, attributes }] = await Promise.all([fetchNewestVersion(name), read(item)]);
-    reviewed?.recordDiff(name, now?.md5 ?? '');
-    return [changeOf(name, now, content, attributes)];
-  };
-  const query = useQuery({
-    queryKey: ['overwritten', id, name],
-    queryFn,
-    enabled: shows,
-    staleTime: 'static',
-    gcTime: 0,
-    retry: false,
-  });
   return (
     <>
       {' '}
       <button type="button" className="button plain" aria-expanded={shows} onClick={() => setShows(!shows)}>
         {shows ? t('Hide diff') : t('Show diff')}
       </button>
-      {shows && <Loaded query={query}>{changes => <Preview changes={changes} />}</Loaded>}
+      {shows && (
+        <Suspense fallback={<div className="editor" />}>
+          <PlannedDiff name={{ namespaceId, groupName: item.group, dataId: item.dataId }} diff={diff} />
+        </Suspense>
+      )}
     </>
   );
 }
@@ -91,11 +71,11 @@ function Overwritten({ item, incoming: { namespaceId, read, reviewed } }: { item
 interface OutcomeProps {
   done: Transferred;
   planned: boolean;
-  incoming?: Incoming;
+  namespaceId: string;
   exclusions?: Exclusions;
 }
 
-function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
+function Outcome({ done, planned, namespaceId, exclusions }: OutcomeProps) {
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
   const actions: Partial<Record<string, string>> = {
@@ -110,11 +90,16 @@ function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
   const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;
     // The dry run of a proposal does not say which configs exist.
-    if (!incoming || (item.message !== 'overwrite' && item.message !== 'propose')) return null;
+    const mayOverwrite = item.message === 'overwrite' || item.message === 'propose';
     return (
       <>
-        <Overwritten item={item} incoming={incoming} />
-        {exclusions && <ExclusionButton item={item} exclusions={exclusions} />}
+        {mayOverwrite && exclusions && <ExclusionButton item={item} exclusions={exclusions} />}
+        {item.diff && <CollapsedDiff item={item} diff={item.diff} namespaceId={namespaceId} />}
+        {mayOverwrite && !item.diff && (
+          <p className="second">
+            {t('No diff: the content is the same, you cannot read the config, or there are too many changes to show.')}
+          </p>
+        )}
       </>
     );
   };
@@ -122,12 +107,13 @@ function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
     exclusions && <ExclusionButton item={done.skipData![at]!} exclusions={exclusions} />;
   // As in Nacos, the config at which the policy ABORT stops has no message.
   const aborted = t('It already exists, so “Abort” stops here and skips the remaining configs.');
-  const failures = named(done.failData).map((line, at) =>
-    done.failData![at]!.message ? line : line + punct(': ') + aborted,
-  );
+  const held = done.failData?.filter(item => item.reason === 'environment-keys') ?? [];
+  const failed = done.failData?.filter(item => item.reason !== 'environment-keys') ?? [];
+  const failures = named(failed).map((line, at) => (failed[at]!.message ? line : line + punct(': ') + aborted));
   const lists = [
     { title: t('With syntax errors'), items: named(done.warnData) },
     { title: t('Skipped'), items: named(done.skipData), after: inclusionAt },
+    { title: t('Held back'), items: named(held) },
     { title: planned ? t('Will be rejected') : t('Failed'), items: failures },
     { title: t('Unrecognized entries'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
     { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: diffAt },
@@ -135,6 +121,14 @@ function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
   return (
     <div role="status" className="stack">
       {!planned && <p>{t('Wrote {{count}} configs.', { count: done.succCount })}</p>}
+      {held.length > 0 && (
+        <p className="warn">
+          {t(
+            'Configs that would change environment-specific keys are held back. To confirm such keys, use this command:',
+          )}{' '}
+          <code>{`rnacos import zip FILE -n ${namespaceId} --policy overwrite --confirm-key KEY`}</code>
+        </p>
+      )}
       {lists
         .filter(list => list.items.length > 0)
         .map(list => (
@@ -147,7 +141,7 @@ function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
             <ul>
               {list.items.slice(0, most).map((item, at) => (
                 <li key={`${at} ${item}`}>
-                  <span className="mono">{item}</span>
+                  <span className="mono">{revealed(item)}</span>
                   {list.after?.(at)}
                 </li>
               ))}
@@ -167,14 +161,17 @@ function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
 
 interface TransferProps extends ReleaseProps<Transferred> {
   send: NonNullable<ReleaseProps<Transferred>['send']>;
-  incoming?: Incoming;
+  /** The target. */
+  namespaceId: string;
+  /** Whether existing configs are replaced. */
+  overwrites: boolean;
   exclusions?: Exclusions;
   /** The page that opens after the configs are written. */
   nextPath?: string;
 }
 
 /** Failed configs are listed afterwards. */
-export function Transfer({ send, incoming, exclusions, nextPath, onClose, ...rest }: TransferProps) {
+export function Transfer({ send, namespaceId, overwrites, exclusions, nextPath, onClose, ...rest }: TransferProps) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
   const failed = useRef<Transferred | null>(null);
@@ -183,7 +180,7 @@ export function Transfer({ send, incoming, exclusions, nextPath, onClose, ...res
   const [conflicts, setConflicts] = useState(0);
   const sendIfCurrent: typeof send = async route => {
     if (!route.dryRun) {
-      if (incoming) await reviewed.assertCurrent();
+      if (overwrites) await reviewed.assertCurrent();
       return send(route);
     }
     const dryRun = send(route);
@@ -204,24 +201,20 @@ export function Transfer({ send, incoming, exclusions, nextPath, onClose, ...res
         onClose={() => void goOn().then(onClose)}
         onDo={() => Promise.resolve()}
       >
-        <Outcome done={left} planned={false} />
+        <Outcome done={left} planned={false} namespaceId={namespaceId} />
       </FormDialog>
     );
   }
   return (
     <Release
       {...rest}
+      namespaces={[namespaceId]}
       send={route => sendIfCurrent(route).then(unlessRuled)}
       onConflict={() => setConflicts(conflicts + 1)}
-      preview={dry => (
-        <Outcome
-          key={conflicts}
-          done={dry}
-          planned
-          incoming={incoming && { ...incoming, reviewed }}
-          exclusions={exclusions}
-        />
+      conflictText={t(
+        'Nothing was published because the target or the environment-specific keys have changed since the plan was made. Review the new plan.',
       )}
+      preview={dry => <Outcome key={conflicts} done={dry} planned namespaceId={namespaceId} exclusions={exclusions} />}
       hasDeniedListeners={dry => Boolean(dry.failData?.some(one => one.reason === 'listeners-denied'))}
       onDone={async ({ answer, isProposed }) => {
         if (isProposed) return;

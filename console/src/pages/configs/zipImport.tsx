@@ -4,8 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { upload } from '../../api/requests';
-import { configIn, encryptedConfigsWithoutKey } from '../../lib/configs/zipArchive';
-import { useNamespaceSettings } from '../../lib/namespaces/settings';
+import { encryptedConfigsWithoutKey } from '../../lib/configs/zipArchive';
 import { joinList } from '../../lib/common/punctuation';
 import { inNamespace } from '../../lib/navigation/paths';
 import { useSession } from '../../session';
@@ -52,7 +51,6 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
   const [creates, setCreates] = useState(false);
   const goal = chosen ?? { namespaceId: presetNamespace ?? (unknownId ? '' : first), policy: preset?.policy ?? 'SKIP' };
   const place = useNamespaceName();
-  const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
   const [excluded, setExcluded] = useState<string[]>([]);
   const exclusions = goal.policy === 'OVERWRITE' ? { names: excluded, onChange: setExcluded } : undefined;
   const exclude = exclusions?.names.join(',') || undefined;
@@ -69,14 +67,10 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
       title={t('Import configs')}
       action={t('Import')}
       send={route => upload('v3/console/cs/config/import', { ...goal, ...route, exclude, withRelease: true }, file!)}
-      namespaces={[goal.namespaceId]}
+      namespaceId={goal.namespaceId}
       asked={[turn, goal, exclude]}
       exclusions={exclusions}
-      incoming={
-        goal.policy === 'OVERWRITE'
-          ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) }
-          : undefined
-      }
+      overwrites={goal.policy === 'OVERWRITE'}
       nextPath={inNamespace('/configs', goal.namespaceId)}
       isReady={file !== undefined && !isDump && goal.namespaceId !== ''}
       done={({ succCount: count }) =>
@@ -112,11 +106,6 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
         </p>
       )}
       {file && !isDump && <MissingDataKeys key={turn} zip={file} />}
-      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && (
-        <p className="warn">
-          {t('An import also overwrites environment-specific keys: {{keys}}', { keys: joinList(mayDiffer) })}
-        </p>
-      )}
     </Transfer>
   );
 }

@@ -1,8 +1,9 @@
-// A plan skips the configs that store MCP servers and agents. The clone route of Nacos and the command line can copy them.
+// A plan skips the entries of the AI registry. The command line copies them, and the clone route of Nacos copies MCP servers
+// and agents.
 
 import { useTranslation } from 'react-i18next';
 import { postJson } from '../../api/requests';
-import { type PlanItem, type PlanRequest, targetNameOf } from '../../lib/environments/promotionPlan';
+import { type Plan, type PlanItem, type PlanRequest, targetNameOf } from '../../lib/environments/promotionPlan';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Transfer } from '../configs/transfer';
 import { KeyList } from './keyList';
@@ -31,12 +32,34 @@ export function SkippedAiEntries({ items, to, onClone }: { items: PlanItem[]; to
           </button>
         </p>
       ) : (
-        <p className="second">
-          {t('Promote them with this command:')}{' '}
-          <code>{`rnacos config promote ${first.source.namespaceId || 'public'} ${to} NAME`}</code>
-        </p>
+        <PromoteCommand from={first.source.namespaceId} to={to} />
       )}
     </>
+  );
+}
+
+export function SkippedPromptsAndSkills({ entries, request }: { entries: Plan['entries']; request: PlanRequest }) {
+  const { t } = useTranslation();
+  const skipped = entries.filter(entry => entry.action === 'skip').map(entry => entry.name);
+  // MCP servers and agents are listed with their configs. The command takes a name without its kind.
+  const names = skipped.flatMap(name => /^(?:prompt|skill)\/(.*)/s.exec(name)?.[1] ?? []);
+  if (names.length === 0) return null;
+  return (
+    <>
+      <p className="warn">
+        {t('These prompts and skills are not copied:')} <KeyList keys={names} />
+      </p>
+      <PromoteCommand from={request.sourceNamespaceId ?? ''} to={request.targetNamespaceId} />
+    </>
+  );
+}
+
+function PromoteCommand({ from, to }: { from: string; to: string }) {
+  const { t } = useTranslation();
+  return (
+    <p className="second">
+      {t('Promote them with this command:')} <code>{`rnacos config promote ${from || 'public'} ${to} NAME`}</code>
+    </p>
   );
 }
 
@@ -58,7 +81,8 @@ export function AiEntryClone({
       title={t('Clone MCP servers and agents')}
       action={t('Clone')}
       send={route => postJson('v3/console/cs/config/clone', { ...params, ...route }, ids)}
-      namespaces={[targetNamespaceId]}
+      namespaceId={targetNamespaceId}
+      overwrites={!onlyNew}
       done={({ succCount: count }) => t('Cloned {{count}} configs to {{place}}.', { count, place })}
       onClose={onClose}
     />

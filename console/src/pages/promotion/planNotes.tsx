@@ -5,18 +5,18 @@ import { Link } from 'react-router';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { joinList } from '../../lib/common/punctuation';
-import { type Plan, type PlanItem, isHeldBack, targetNameOf } from '../../lib/environments/promotionPlan';
+import { type Plan, type PlanItem, targetNameOf } from '../../lib/environments/promotionPlan';
 import { namespacePath } from '../../lib/namespaces/settings';
+import { revealed } from '../../lib/text/invisibleChars';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { KeyList } from './keyList';
 
-export function PlanNotes({ plan: { items, environmentKeys, warnings }, to }: { plan: Plan; to: string }) {
+export function PlanNotes({ plan: { items, warnings }, to }: { plan: Plan; to: string }) {
   const { t } = useTranslation();
   const facts = { to: useNamespaceName()(to) };
-  const published = items.filter(item => item.change && !isHeldBack(item));
+  const published = items.filter(item => item.change);
   const overwrites = published.some(({ before, change }) => before && before.content !== change?.content);
   const keepsValues = published.some(item => item.keptKeys.length > 0 || item.keepsProviders);
-  const matchedMarks = new Set(items.flatMap(item => item.matchedMarks));
   const unchanged = items.filter(item => item.action === 'unchanged').length;
   const skipped = (reason: PlanItem['reason']): string[] =>
     items.filter(item => item.reason === reason).map(targetNameOf);
@@ -28,9 +28,9 @@ export function PlanNotes({ plan: { items, environmentKeys, warnings }, to }: { 
     });
   return (
     <>
-      {warnings?.map(warning => (
+      {warnings.map(warning => (
         <p key={warning} className="warn">
-          {sentence(localizeMessage(warning))}
+          {revealed(sentence(localizeMessage(warning)))}
         </p>
       ))}
       {overwrites && !keepsValues && (
@@ -50,14 +50,8 @@ export function PlanNotes({ plan: { items, environmentKeys, warnings }, to }: { 
         names={published.filter(item => item.keepsProviders).map(targetNameOf)}
       />
       {overwrites && keepsValues && <p className="second">{t('All other values in {{to}} are overwritten.', facts)}</p>}
-      {overwrites && (
-        <Note
-          about={t('These environment-specific keys match nothing here:')}
-          names={environmentKeys.filter(mark => !matchedMarks.has(mark))}
-        />
-      )}
       <Note
-        about={t('These environment-specific keys get the values of the source:')}
+        about={t('These environment-specific keys get the values of the source, or are removed:')}
         names={byConfig(item => item.copiedKeys)}
         isWarning
       />

@@ -8,7 +8,7 @@ import { useRights } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Failed } from '../../ui/queryStates';
 import { Release } from '../../ui/release';
-import { AiEntryClone, SkippedAiEntries } from './aiEntries';
+import { AiEntryClone, SkippedAiEntries, SkippedPromptsAndSkills } from './aiEntries';
 import { useConfirmedPlan } from './confirmedPlan';
 import { HeldBack } from './heldBack';
 import { PlanNotes } from './planNotes';
@@ -36,9 +36,9 @@ export function PromotionDialog({ request, isClone = false, children, isReady = 
 
   // Several configs may come from "Select all", so only a single one counts as named.
   const isBulkSelection = (request.configs?.length ?? 0) > 1;
-  const skipApplicationData = isBulkSelection && !withApplicationData;
-  const { plan, holds, confirm, isCurrent, version, progress, error, refetch } = useConfirmedPlan(
-    { ...request, withAttributes, skipApplicationData, atMs },
+  const { plan, holds, decide, isCurrent, version, progress, error, refetch } = useConfirmedPlan(
+    { ...request, withAttributes, skipApplicationData: isBulkSelection, atMs },
+    withApplicationData ?? false,
     isReady,
   );
   const changes = useMemo(() => changesOf(plan?.items ?? []), [plan]);
@@ -69,6 +69,9 @@ export function PromotionDialog({ request, isClone = false, children, isReady = 
       onSchedule={setAtMs}
       onDone={onDone}
       onConflict={() => refetch()}
+      conflictText={t(
+        'Nothing was published because the target or the environment-specific keys have changed since the plan was made. Review the new plan.',
+      )}
       onClose={onClose}
     >
       {children}
@@ -78,13 +81,14 @@ export function PromotionDialog({ request, isClone = false, children, isReady = 
           {progress ? t('Reading {{read}} of {{all}} configs…', progress) : t('Loading')}
         </p>
       )}
-      <HeldBack holds={holds} to={to} onConfirm={confirm} />
+      <HeldBack holds={holds} to={to} onDecide={decide} />
       {isCurrent && changes.length === 0 && <p>{t('There is nothing to publish.')}</p>}
       <SkippedAiEntries
         items={aiItems}
         to={to}
         onClone={canCloneAiEntries ? () => setClonesAiEntries(true) : undefined}
       />
+      {plan && <SkippedPromptsAndSkills entries={plan.entries} request={request} />}
       {plan && <PlanNotes plan={plan} to={to} />}
       {isBulkSelection &&
         (withApplicationData !== undefined || items.some(item => item.reason === 'application-data')) && (
