@@ -76,7 +76,7 @@ fn protect_marked_values(
     item: &mut PromotionItem,
 ) -> Result<Bytes, PromotionReason> {
     let unedited = incoming.version.content.clone();
-    if target.marks.names().next().is_none() {
+    if target.marks.is_empty() {
         return Ok(unedited);
     }
 

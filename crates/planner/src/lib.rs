@@ -17,7 +17,7 @@ pub mod suffixes;
 pub use self::content::content_of;
 pub use self::copier::Copier;
 pub use self::input::{Confirmations, Incoming, Options, ScheduledChange, Target, UnusableSecret, Version};
-pub use self::plan::{ConfigPlan, plan_config};
+pub use self::plan::{ConfigPlan, plan_config, plan_without_access};
 
 #[cfg(test)]
 mod tests;

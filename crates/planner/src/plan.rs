@@ -14,7 +14,7 @@ use domain::api::promotion::{
 };
 use domain::application_data::ApplicationData;
 use domain::config::attribute_values;
-use domain::model::{Md5, OptionalAttribute};
+use domain::model::{ConfigKey, Md5, OptionalAttribute};
 use domain::secret::reference;
 
 /// What a copy does to one config.
@@ -46,6 +46,15 @@ pub fn plan_config(incoming: &Incoming, target: &Target, options: &Options) -> C
             result: None,
         },
     }
+}
+
+/// Plans the copy of a config whose target the user may not read. It is held back, unless it is skipped anyway.
+pub fn plan_without_access(incoming: &Incoming, key: &ConfigKey, options: &Options) -> ConfigPlan {
+    let mut item = plan_config(incoming, &Target::new(key.clone(), None), options).item;
+    if item.action != PromotionAction::Skip {
+        item = item.with_reason(PromotionReason::NoAccess);
+    }
+    ConfigPlan { item, result: None }
 }
 
 fn resulting_version(

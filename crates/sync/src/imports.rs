@@ -5,7 +5,6 @@ mod accounts;
 mod administrators;
 mod ai_entries;
 mod configs;
-mod file_configs;
 mod initial;
 mod job;
 mod links;

@@ -37,6 +37,7 @@ pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), 
             }
             Ok(PathKind::Zip) => ImportCommand::Zip {
                 entries: Vec::new(),
+                confirm_key: Vec::new(),
                 file,
                 namespace,
                 decrypt: false,

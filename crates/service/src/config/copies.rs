@@ -17,7 +17,7 @@ use domain::secret::{SecretId, reference};
 use engine::error::{Error, Result};
 use planner::{
     ConfigPlan, Confirmations, Copier, Incoming, Options, ScheduledChange, Target, UnusableSecret, Version,
-    plan_config,
+    plan_config, plan_without_access,
 };
 use syntax::environment_keys::Marks;
 
@@ -171,16 +171,21 @@ pub async fn plan_copy(
     key: ConfigKey,
     options: &Options,
 ) -> Result<PlannedCopy> {
-    let may_read = || {
-        let releases = &configs.releases;
-        releases
-            .check_permission(caller, Resource::config(&key), Action::Read)
-            .is_ok()
-    };
-    let shows_diff = caller.release_options.is_dry_run && may_read();
     let target = TargetReader::new(configs, caller, options.copier).read(&incoming, key)?;
-    let reads_contents = shows_diff || target.marks.names().next().is_some();
+    let may_read = || {
+        let resource = Resource::config(&target.key);
+        configs.releases.check_permission(caller, resource, Action::Read).is_ok()
+    };
+    let has_marks = !target.marks.is_empty();
+    // Whether a file is held back would reveal the marked values.
+    let is_hidden = has_marks && options.copier == Copier::ZipImport && !may_read();
+    if is_hidden {
+        let plan = plan_without_access(&incoming, &target.key, options);
+        let diff = String::new();
+        return Ok(PlannedCopy { plan, target, diff });
+    }
 
+    let shows_diff = caller.release_options.is_dry_run && may_read();
     let options = options.clone();
     let plan = move || {
         let plan = plan_config(&incoming, &target, &options);
@@ -191,7 +196,7 @@ pub async fn plan_copy(
         };
         PlannedCopy { plan, target, diff }
     };
-    if reads_contents {
+    if has_marks || shows_diff {
         run_blocking(plan).await
     } else {
         Ok(plan())
@@ -203,6 +208,7 @@ pub fn hold_error(item: &PromotionItem, target: &NamespaceId) -> Error {
     let text = item.explain(target.as_public_str());
     match item.reason {
         Some(PromotionReason::MissingSecret) => Error::Invalid(text),
+        Some(PromotionReason::NoAccess) => Error::rejected(Reason::PermissionDenied, text),
         Some(PromotionReason::NoSecretAccess) => Error::rejected(Reason::SecretPermissionDenied, text),
         _ => Error::rejected(Reason::EnvironmentKeys, text),
     }

@@ -430,7 +430,7 @@ impl Configs {
         restore_agent_tag(&mut copy, &content);
 
         let routing = &target.caller.release_options;
-        let has_marks = planned.target.marks.names().next().is_some();
+        let has_marks = !planned.target.marks.is_empty();
         // Otherwise, the plan depends on the version that it replaces.
         let is_unconditional = options.copier == Copier::ZipImport
             && !options.only_new

@@ -4,10 +4,15 @@ use std::collections::BTreeSet;
 
 use super::Configs;
 use crate::base::documents::SettingsDocumentStore;
+use domain::access::VisibilityFilter;
 use domain::api::promotion::BaseMarks;
+use domain::config::{Entry, Query};
 use domain::model::{Md5, NamespaceId};
 use domain::namespace::Settings;
+use domain::state::Reader;
 use engine::error::{Error, Result};
+use planner::content_of;
+use syntax::environment_keys::MarkSearch;
 
 /// A copy has at most a source and a target.
 const BASE_NAMESPACES_MAX: usize = 2;
@@ -73,4 +78,22 @@ pub fn check_base_marks(configs: &Configs, base: &BaseMarks) -> Result<()> {
     Err(Error::Conflict(
         "the environment-specific keys have changed since the plan was made; nothing was changed".to_owned(),
     ))
+}
+
+/// Searches the visible configs of a namespace for marks. This parses contents, so call it from a blocking thread.
+pub(crate) fn search_namespace(
+    search: &mut MarkSearch,
+    state: &Reader,
+    visible: &VisibilityFilter,
+    namespace: &NamespaceId,
+) {
+    if !search.is_complete() {
+        state.for_each(&Query::all(namespace.clone()), visible, |entry| search_config(search, &entry));
+    }
+}
+
+pub(crate) fn search_config(search: &mut MarkSearch, entry: &Entry) {
+    if !search.is_complete() {
+        search.visit(content_of(entry.key.data_id(), &entry.attributes, &entry.text()));
+    }
 }

@@ -11,8 +11,10 @@ use std::collections::BTreeSet;
 use self::page::PagePlanner;
 use self::selection::{Selected, namespace_id};
 use super::copies::confirmations;
+use super::marks::search_namespace;
 use super::{Configs, RawConfigName};
 use crate::access::CallerPermissions;
+use domain::access::VisibilityFilter;
 use domain::ai::entries::EntryPart;
 use domain::api::promotion::{
     PromotionEntry, PromotionItem, PromotionPlan, PromotionReason, PromotionRequest, RestoreRequest,
@@ -21,6 +23,7 @@ use domain::config::Entry;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 use planner::{Copier, Incoming, Options, suffixes};
+use syntax::environment_keys::{MarkSearch, Marks};
 
 /// Maximum number of configs on a page.
 const PAGE_CONFIGS_MAX: usize = 1_000;
@@ -68,7 +71,7 @@ pub fn plan_promotion(
     let marking = readable_marking_namespaces(configs, permissions, &sources, &target);
     plan.environment_keys = Vec::from_iter(configs.marked_keys(marking.iter().cloned())?);
     if request.cursor.is_none() {
-        plan.warnings = unmatched_mark_warnings(configs, permissions, &marking, &plan)?;
+        plan.warnings = unmatched_mark_warnings(configs, &marking, &plan);
     }
 
     // A child without configs of its own has no items.
@@ -188,6 +191,26 @@ fn readable_marking_namespaces(
     linked
         .filter(|namespace| permissions.can_read_namespace(namespace))
         .collect()
+}
+
+/// Names the marks that match no key in the namespaces to which they apply. A mark that only this selection does not
+/// have is no mistake.
+fn unmatched_mark_warnings(configs: &Configs, namespaces: &BTreeSet<NamespaceId>, plan: &PromotionPlan) -> Vec<String> {
+    let matched = BTreeSet::from_iter(plan.items.iter().flat_map(|item| &item.matched_marks));
+    let others = plan.environment_keys.iter().filter(|mark| !matched.contains(mark));
+    let mut search = MarkSearch::new(Marks::new(others));
+    for namespace in namespaces {
+        search_namespace(&mut search, &configs.state, &VisibilityFilter::allow_all(), namespace);
+    }
+
+    // The keys that the search suggests may be those of configs that the caller cannot read.
+    let warnings = search.into_unmatched().into_iter().map(|(mark, _)| {
+        format!(
+            "the environment-specific key {mark} matches no key, so it protects nothing; a mark is a full path, such as \
+             spring.datasource.password"
+        )
+    });
+    warnings.collect()
 }
 
 fn entry_of_summary(config: &Entry) -> Option<PromotionEntry> {

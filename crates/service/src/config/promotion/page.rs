@@ -7,12 +7,12 @@ use crate::base::error_mapping::table_read_error;
 use crate::config::Configs;
 use crate::config::copies::TargetReader;
 use domain::access::{Kind, Resource, VisibilityFilter};
-use domain::api::promotion::{LastChange, PromotionAction, PromotionItem, PromotionReason};
+use domain::api::promotion::{LastChange, PromotionAction, PromotionItem};
 use domain::config::VersionSelector;
 use domain::model::{ConfigKey, PageRequest};
 use domain::state::Feature;
 use engine::error::Result;
-use planner::{Confirmations, Incoming, Options, Target, plan_config};
+use planner::{Confirmations, Incoming, Options, Target, plan_config, plan_without_access};
 
 /// A page ends once its configs have this size in the source and the target together.
 const PAGE_CONTENT_BYTES: usize = 8 << 20;
@@ -67,7 +67,7 @@ impl<'a> PagePlanner<'a> {
         confirmations: Option<Arc<Confirmations>>,
     ) -> Result<PromotionItem> {
         if !self.may_read(key) {
-            return Ok(self.plan_for_hidden_target(incoming, key));
+            return Ok(plan_without_access(incoming, key, &self.options).item);
         }
 
         let mut options = self.options.clone();
@@ -92,15 +92,6 @@ impl<'a> PagePlanner<'a> {
             change.base_marks = self.targets.marks(incoming, key)?.base;
         }
         Ok(item)
-    }
-
-    /// A config that is skipped anyway needs no access to its target. The planner sees nothing of that target.
-    fn plan_for_hidden_target(&self, incoming: &Incoming, key: &ConfigKey) -> PromotionItem {
-        let item = plan_config(incoming, &Target::new(key.clone(), None), &self.options).item;
-        if item.action == PromotionAction::Skip {
-            return item;
-        }
-        item.with_reason(PromotionReason::NoAccess)
     }
 
     fn last_change(&self, key: &ConfigKey) -> Result<Option<LastChange>> {

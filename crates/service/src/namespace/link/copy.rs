@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::access::AccessDenied;
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::config::ConfigWrite;
@@ -10,7 +11,7 @@ use crate::namespace::settings::SettingsChange;
 use crate::release::{Origin, Release, config_display_name};
 use crate::service_layer::Services;
 use domain::api::links::{LinkChange, SourceChanges};
-use domain::api::promotion::Selection;
+use domain::api::promotion::{PromotionReason, Selection};
 use domain::config::Query;
 use domain::config::batch::BatchStepPrecondition;
 use domain::model::NamespaceId;
@@ -94,6 +95,9 @@ impl Services {
             let incoming = Incoming::new(&entry.key, entry.as_ref().into(), Selection::All);
             let target = targets.read(&incoming, key.clone())?;
             let plan = plan_config(&incoming, &target, &Copier::EndOfLink.into());
+            if plan.item.reason == Some(PromotionReason::NoSecretAccess) {
+                return Err(AccessDenied::NoSecretWritePermission.into());
+            }
             // Without the link, the applications of the child would lose a config that is left out.
             let Some(result) = plan.result else {
                 let reason = plan.item.explain(id.as_public_str());
