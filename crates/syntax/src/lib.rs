@@ -9,6 +9,7 @@
 //! A check takes less than 50 ms per megabyte, for any input.
 
 pub mod environment_keys;
+mod hash;
 pub mod outline;
 pub mod properties;
 pub mod reference_position;

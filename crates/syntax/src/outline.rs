@@ -5,10 +5,11 @@
 pub mod properties;
 mod toml;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::fmt;
+use std::rc::Rc;
 
-use super::{Format, check, without_comments, yaml};
+use super::{Format, SyntaxError, check, without_comments, yaml};
 
 /// Larger content has no outline.
 pub const CONTENT_BYTES_MAX: usize = 1 << 20;
@@ -27,7 +28,22 @@ pub struct Key {
     /// Number of the document, starting at 0.
     pub document: usize,
     /// The key within the document; empty for the document itself.
-    pub path: String,
+    pub path: Rc<str>,
+}
+
+impl Key {
+    /// Another key of the same document.
+    pub(crate) fn with_path(&self, path: &str) -> Key {
+        Key {
+            document: self.document,
+            path: path.into(),
+        }
+    }
+
+    /// The key of an item of this list.
+    pub(crate) fn item(&self, index: usize) -> Key {
+        self.with_path(&format!("{}[{index}]", self.path))
+    }
 }
 
 impl fmt::Display for Key {
@@ -43,7 +59,7 @@ impl fmt::Display for Key {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// A value as it is written, without the indentation of its lines.
-    Scalar(String),
+    Scalar(Rc<str>),
     /// A YAML alias for the node with this number.
     Alias(usize),
     /// A map with one key per line.
@@ -73,6 +89,8 @@ pub struct Node {
     pub end: usize,
     /// What it contains.
     pub shape: Shape,
+    /// The YAML tag of a map or a list. That of a scalar is part of its text.
+    pub tag: Option<Rc<str>>,
 }
 
 /// A value as applications see it, with aliases and merge keys expanded.
@@ -80,8 +98,10 @@ pub struct Node {
 pub struct Value {
     /// Its key.
     pub key: Key,
-    /// The text of a scalar, `{}` or `[]`.
-    pub text: String,
+    /// The text of a scalar or a tag, `{}` or `[]`.
+    pub text: Rc<str>,
+    /// Whether this is the YAML tag of the map or list with this key. Applications select a class by it.
+    pub is_tag: bool,
 }
 
 impl Value {
@@ -103,34 +123,50 @@ pub struct Outline<'a> {
     pub text: &'a str,
     /// All nodes, in the order of the text.
     pub nodes: Vec<Node>,
-    /// All values. Their keys are unique.
+    /// All values. A key can be repeated, as in two lines of a properties file, or in `"a.b"` and `a: {b}`.
     pub values: Vec<Value>,
 }
 
-impl<'a> Outline<'a> {
-    /// Parses a content. `None` if it has no keys, has a syntax error, exceeds a limit, or has two values with the same
-    /// key, as `"a.b"` and `a: {b}` do.
-    pub fn parse(format: Format, content: &'a str) -> Option<Outline<'a>> {
-        let text = content.strip_prefix('\u{feff}').unwrap_or(content);
-        let has_bare_carriage_return = text.split('\r').skip(1).any(|rest| !rest.starts_with('\n'));
-        if text.len() > CONTENT_BYTES_MAX || has_bare_carriage_return {
-            return None;
-        }
-        check(format, content).ok()?;
+/// Why a content has no outline. The text completes a sentence that starts with the content's name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OutlineError {
+    /// It has a syntax error.
+    Syntax(SyntaxError),
+    /// It exceeds [`CONTENT_BYTES_MAX`].
+    TooLarge,
+    /// It is valid, but has no keys, has keys that are not text, or exceeds another limit.
+    Unsupported(Format),
+}
 
-        let tree = match format {
-            Format::Yaml => yaml::outline::read(text)?,
-            Format::Json => {
-                // Without comments and tabs, JSON is YAML.
-                let plain = String::from_utf8(without_comments(text)).ok()?;
-                yaml::outline::read(&plain.replace('\t', " "))?
+impl fmt::Display for OutlineError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            OutlineError::Syntax(error) => write!(f, "contains {error}"),
+            OutlineError::TooLarge => write!(f, "is larger than {} MiB", CONTENT_BYTES_MAX >> 20),
+            OutlineError::Unsupported(format) => {
+                write!(f, "is {} that cannot be split into keys", format.as_str())
             }
-            Format::Toml => toml::read(text)?,
-            Format::Properties => properties::read(text)?,
-            Format::Xml => return None,
+        }
+    }
+}
+
+impl<'a> Outline<'a> {
+    /// Parses a content.
+    ///
+    /// # Errors
+    /// The content has a syntax error, exceeds a limit, or does not consist of keys and values.
+    pub fn parse(format: Format, content: &'a str) -> Result<Outline<'a>, OutlineError> {
+        let text = content.strip_prefix('\u{feff}').unwrap_or(content);
+        if text.len() > CONTENT_BYTES_MAX {
+            return Err(OutlineError::TooLarge);
+        }
+        let explain = || match check(format, content) {
+            Ok(()) => OutlineError::Unsupported(format),
+            Err(error) => OutlineError::Syntax(error),
         };
-        let values = Expansion::run(format, &tree.nodes)?;
-        Some(Outline {
+        let tree = read_tree(format, text).ok_or_else(explain)?;
+        let values = Expansion::run(format, &tree.nodes).ok_or(OutlineError::Unsupported(format))?;
+        Ok(Outline {
             format,
             byte_order_mark: &content[..content.len() - text.len()],
             text,
@@ -139,10 +175,40 @@ impl<'a> Outline<'a> {
         })
     }
 
-    /// The text of each value, by its key.
-    pub fn texts_by_key(&self) -> HashMap<&Key, &str> {
-        let texts = self.values.iter().map(|value| (&value.key, value.text.as_str()));
-        texts.collect()
+    /// The outline of a config that does not exist.
+    pub(crate) fn empty(format: Format) -> Outline<'a> {
+        Outline {
+            format,
+            byte_order_mark: "",
+            text: "",
+            nodes: Vec::new(),
+            values: Vec::new(),
+        }
+    }
+
+    /// The end of a node. Unlike [`Node::end`], it includes the fields of a TOML table.
+    pub(crate) fn end_of(&self, node: &Node) -> usize {
+        let last = node.children.last().filter(|_| node.shape == Shape::Table);
+        last.map_or(node.end, |last| self.nodes[*last].end)
+    }
+}
+
+fn read_tree(format: Format, text: &str) -> Option<Tree> {
+    let has_bare_carriage_return = text.split('\r').skip(1).any(|rest| !rest.starts_with('\n'));
+    if has_bare_carriage_return {
+        return None;
+    }
+    match format {
+        Format::Yaml => yaml::outline::read(text, &yaml::checked_tokens(text)?),
+        Format::Xml => None,
+        _ if check(format, text).is_err() => None,
+        Format::Json => {
+            // Without comments and tabs, JSON is YAML.
+            let plain = String::from_utf8(without_comments(text)).ok()?.replace('\t', " ");
+            yaml::outline::read(&plain, &yaml::tokens(&plain)?)
+        }
+        Format::Toml => toml::read(text),
+        Format::Properties => properties::read(text),
     }
 }
 
@@ -152,6 +218,8 @@ pub(super) struct Tree {
     nodes: Vec<Node>,
     documents: usize,
     bytes: usize,
+    /// A buffer for building keys.
+    path: String,
 }
 
 impl Tree {
@@ -159,7 +227,7 @@ impl Tree {
     pub(super) fn add_document(&mut self, start: usize) -> Option<usize> {
         let key = Key {
             document: self.documents,
-            path: String::new(),
+            path: Rc::default(),
         };
         self.documents += 1;
         if self.documents > DOCUMENTS_MAX {
@@ -177,10 +245,14 @@ impl Tree {
         name_end: usize,
     ) -> Option<usize> {
         let parent_key = &self.nodes[parent].key;
-        let key = Key {
-            document: parent_key.document,
-            path: field_path(&parent_key.path, name),
-        };
+        self.path.clear();
+        self.path.push_str(&parent_key.path);
+        if !self.path.is_empty() {
+            self.path.push('.');
+        }
+        self.path.push_str(name);
+
+        let key = parent_key.with_path(&self.path);
         if key.path.is_empty() {
             return None;
         }
@@ -190,10 +262,7 @@ impl Tree {
     /// Adds the next item of a list.
     pub(super) fn add_item(&mut self, parent: usize, start: usize) -> Option<usize> {
         let list = &self.nodes[parent];
-        let key = Key {
-            document: list.key.document,
-            path: format!("{}[{}]", list.key.path, list.children.len()),
-        };
+        let key = list.key.item(list.children.len());
         self.add(Some(parent), key, start, start)
     }
 
@@ -214,6 +283,7 @@ impl Tree {
             name_end,
             end: name_end,
             shape: Shape::BlockMap,
+            tag: None,
         });
         Some(number)
     }
@@ -222,6 +292,11 @@ impl Tree {
     pub(super) fn finish(&mut self, node: usize, shape: Shape, end: usize) {
         self.nodes[node].shape = shape;
         self.nodes[node].end = end;
+    }
+
+    /// Records the tag of a map or a list.
+    pub(super) fn set_tag(&mut self, node: usize, tag: &str) {
+        self.nodes[node].tag = Some(tag.into());
     }
 
     /// The end of the last child of a node.
@@ -240,13 +315,16 @@ fn field_path(parent: &str, name: &str) -> String {
 }
 
 fn is_too_deep(path: &str) -> bool {
-    path.bytes().filter(|byte| matches!(byte, b'.' | b'[')).count() > DEPTH_MAX
+    path.len() > DEPTH_MAX && path.bytes().filter(|byte| matches!(byte, b'.' | b'[')).count() > DEPTH_MAX
 }
 
 /// A value of several lines, without the indentation that depends on its place.
-pub(super) fn without_indentation(text: &str) -> String {
+pub(super) fn without_indentation(text: &str) -> Rc<str> {
+    if !text.contains('\n') {
+        return text.trim_start_matches([' ', '\t']).into();
+    }
     let lines = text.lines().map(|line| line.trim_start_matches([' ', '\t']));
-    Vec::from_iter(lines).join("\n")
+    Vec::from_iter(lines).join("\n").into()
 }
 
 /// Collects the values of all nodes. Its methods return `None` at a limit.
@@ -254,7 +332,6 @@ struct Expansion<'a> {
     format: Format,
     nodes: &'a [Node],
     values: Vec<Value>,
-    positions: HashMap<Key, usize>,
     bytes: usize,
 }
 
@@ -263,8 +340,7 @@ impl<'a> Expansion<'a> {
         let mut expansion = Expansion {
             format,
             nodes,
-            values: Vec::new(),
-            positions: HashMap::new(),
+            values: Vec::with_capacity(nodes.len()),
             bytes: 0,
         };
         for document in nodes.iter().filter(|node| node.parent.is_none()) {
@@ -283,25 +359,31 @@ impl<'a> Expansion<'a> {
             return None;
         }
         let node = self.resolve(node);
-        let child_key = |path| Key {
-            document: key.document,
-            path,
-        };
+        if let Some(tag) = &node.tag {
+            self.add(key.clone(), Rc::clone(tag), true)?;
+        }
+
+        let nodes = self.nodes;
+        let mut children = node.children.iter().map(|child| &nodes[*child]);
         match &node.shape {
-            Shape::Scalar(text) => self.add(key, text),
-            Shape::List if node.children.is_empty() => self.add(key, "[]"),
+            Shape::Scalar(text) => self.add(key, Rc::clone(text), false),
+            Shape::List if node.children.is_empty() => self.add(key, "[]".into(), false),
             // A header such as `[a]` may only introduce `[a.b]`.
             Shape::Table if node.children.is_empty() && !key.path.ends_with(']') => Some(()),
-            _ if node.children.is_empty() => self.add(key, "{}"),
-            Shape::List => node.children.iter().enumerate().try_for_each(|(index, item)| {
-                self.visit(&self.nodes[*item], child_key(format!("{}[{index}]", key.path)))
-            }),
+            _ if node.children.is_empty() => self.add(key, "{}".into(), false),
+            // Without aliases and merge keys, the values share the keys of their nodes.
+            _ if key == node.key && !children.clone().any(|child| child.key.path.ends_with("<<")) => {
+                children.try_for_each(|child| self.visit(child, child.key.clone()))
+            }
+            Shape::List => children
+                .enumerate()
+                .try_for_each(|(index, item)| self.visit(item, key.item(index))),
             _ => {
                 let mut fields = Vec::new();
                 self.collect_fields(node, &mut HashSet::new(), &mut fields, 0)?;
-                fields
-                    .into_iter()
-                    .try_for_each(|(name, field)| self.visit(field, child_key(field_path(&key.path, name))))
+                fields.into_iter().try_for_each(|(name, field)| {
+                    self.visit(field, key.with_path(&field_path(&key.path, name)))
+                })
             }
         }
     }
@@ -344,18 +426,9 @@ impl<'a> Expansion<'a> {
         }
     }
 
-    fn add(&mut self, key: Key, text: &str) -> Option<()> {
+    fn add(&mut self, key: Key, text: Rc<str>, is_tag: bool) -> Option<()> {
         self.charge(text.len())?;
-        let text = text.to_owned();
-        match self.positions.get(&key) {
-            // The last line with a key wins.
-            Some(position) if self.format == Format::Properties => self.values[*position].text = text,
-            Some(_) => return None,
-            None => {
-                self.positions.insert(key.clone(), self.values.len());
-                self.values.push(Value { key, text });
-            }
-        }
+        self.values.push(Value { key, text, is_tag });
         Some(())
     }
 
@@ -370,7 +443,7 @@ mod tests {
     use super::*;
 
     fn values(format: Format, content: &str) -> Option<Vec<String>> {
-        let outline = Outline::parse(format, content)?;
+        let outline = Outline::parse(format, content).ok()?;
         let lines = outline
             .values
             .iter()
@@ -388,10 +461,12 @@ mod tests {
             (Format::Yaml, "a: &a {x: 1, y: 2}\nb: {<<: [*a], y: 3}", &["a.x=1", "a.y=2", "b.y=3", "b.x=1"]),
             (Format::Yaml, "\u{feff}名: 值\r\nb: |\r\n  x\r\n   y\r\n\r\n", &["名=值", "b=|\nx\n y\n"]),
             (Format::Yaml, "# nothing\n", &[]),
+            (Format::Yaml, "a: !!x.Pool\n  b: !LIST [1]\n", &["a=!!x.Pool", "a.b=!LIST", "a.b[0]=1"]),
+            (Format::Json, "{\"a\": {\"b\": 1}, \"a.b\": 2}", &["a.b=1", "a.b=2"]),
             (Format::Json, "\t{\"a\": {/* é */ \"\\u0062\": null}, \"c\": []}", &["a.b=null", "c=[]"]),
             (Format::Toml, "a = 1\n[b]\nc.'d' = \"x\"", &["a=1", "b.c.d=\"x\""]),
             (Format::Toml, "[[a]]\nb = [1, {c = 2}]\n[[a]]\nb = 3\n[a.d]\ne = 4", &["a[0].b[0]=1", "a[0].b[1].c=2", "a[1].b=3", "a[1].d.e=4"]),
-            (Format::Properties, "# a=1\nb.c = 2\nd: x=y\n\nd 3", &["b.c=2", "d=3"]),
+            (Format::Properties, "# a=1\nb.c = 2\nd: x=y\n\nd 3", &["b.c=2", "d=x=y", "d=3"]),
             (Format::Properties, "a\\:\\u4e2d=1\\\n  2\nb\n#---\nb=1", &["a:中=1\\\n2", "b=", "b (2)=1"]),
         ];
         for (format, content, expected) in cases {
@@ -413,7 +488,6 @@ mod tests {
             (Format::Yaml, &alias_bomb),
             (Format::Json, &deep_list),
             (Format::Json, "{"),
-            (Format::Json, "{\"a\": {\"b\": 1}, \"a.b\": 2}"),
             (Format::Toml, &format!("a = {deep_list}")),
             (Format::Properties, "a=1\rb=2"),
             (Format::Xml, "<a>1</a>"),

@@ -3,7 +3,6 @@
 
 use std::borrow::Cow;
 use std::cell::Cell;
-use std::collections::HashMap;
 
 use toml_parser::decoder::{Encoding, ScalarKind};
 use toml_parser::lexer::{Lexer, Token, TokenKind};
@@ -11,6 +10,7 @@ use toml_parser::parser::{EventReceiver, ValidateWhitespace, parse_document};
 use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 
 use super::PositionedError;
+use crate::hash::HashMap;
 
 /// Larger documents are not checked: the parser uses up to 30 times their size in memory.
 const TOML_CHECK_BYTES_MAX: usize = 1 << 20;
@@ -118,7 +118,7 @@ impl<'s> KeyValidator<'s> {
             source,
             has_failed,
             nodes: vec![Node::Table { is_defined: true }],
-            keys: HashMap::new(),
+            keys: HashMap::default(),
             table: 0,
             enclosing: Vec::new(),
             path: Vec::new(),

@@ -3,14 +3,13 @@
 //! The input is a format, the marks, the source and the target, separated by `~~`.
 //!
 //! * A config is held back exactly if there are keys to confirm, and confirming those keys releases it.
-//! * Without a confirmation, a marked key has only values that the target has.
-//! * Every unmarked value is that of the source, except for an empty list whose items are marked.
-
-use std::collections::HashSet;
+//! * Unless a key is confirmed as copied, the marked values are exactly those of the target.
+//! * Without a confirmation, every unmarked value is that of the source, except for tags and empty lists. They belong
+//! to   the target if all items of their list are marked.
 
 use syntax::Format;
-use syntax::environment_keys::{Content, Marks, merge};
-use syntax::outline::Outline;
+use syntax::environment_keys::{Confirmed, Content, Marks, merge};
+use syntax::outline::{Outline, Value};
 
 /// Checks the result of merging two contents.
 pub fn check(data: &[u8]) {
@@ -31,39 +30,56 @@ pub fn check(data: &[u8]) {
         is_encrypted: false,
     };
 
-    let merged = merge(content(source), Some(content(target)), &marks, &[]);
+    let promote = |copied: &Marks, kept: &Marks| {
+        let confirmed = Confirmed {
+            copied: &[copied],
+            kept: &[kept],
+        };
+        merge(content(source), Some(content(target)), &marks, confirmed)
+    };
+    let none = Marks::default();
+
+    let mut merged = promote(&none, &none);
     assert_eq!(merged.content.is_err(), !merged.held_keys.is_empty());
     assert!(merged.copied_keys.is_empty());
-    let Ok(result) = merged.content else {
-        let confirmed = Marks::new(merged.held_keys);
-        let merged = merge(content(source), Some(content(target)), &marks, &[&confirmed]);
-        assert!(merged.content.is_ok(), "{merged:?}");
-        return;
-    };
-
-    let (Some(source), Some(target)) = (Outline::parse(format, source), Outline::parse(format, target))
-    else {
-        return;
-    };
-    let result = Outline::parse(format, &result).expect("the result can be parsed");
-    let source_texts = source.texts_by_key();
-    let result_texts = result.texts_by_key();
-    let marked_in_target = target.values.iter().filter(|value| marks.covers(&value.key.path));
-    let marked_in_target = HashSet::<_>::from_iter(marked_in_target.map(|value| &value.text));
-    for value in &result.values {
-        if marks.covers(&value.key.path) {
-            assert!(marked_in_target.contains(&value.text), "{value:?}");
-        } else if value.text != "[]" {
-            assert_eq!(source_texts.get(&value.key), Some(&&*value.text));
-        }
+    let is_held = merged.content.is_err();
+    if is_held {
+        let held_keys = Marks::new(merged.held_keys);
+        let copied = promote(&held_keys, &none);
+        assert!(copied.content.is_ok(), "{copied:?}");
+        merged = promote(&none, &held_keys);
     }
-    for value in source
+
+    let (Ok(result), Ok(source), Ok(target)) = (
+        &merged.content,
+        Outline::parse(format, source),
+        Outline::parse(format, target),
+    ) else {
+        return;
+    };
+    let result = Outline::parse(format, result).expect("the result can be parsed");
+    assert_eq!(marked_texts(&result, &marks), marked_texts(&target, &marks));
+    if !is_held {
+        assert_eq!(unmarked_values(&result, &marks), unmarked_values(&source, &marks));
+    }
+}
+
+fn marked_texts<'a>(outline: &'a Outline<'_>, marks: &Marks) -> Vec<&'a str> {
+    let marked = outline
         .values
         .iter()
-        .filter(|value| !marks.covers(&value.key.path) && value.text != "[]")
-    {
-        assert_eq!(result_texts.get(&value.key), Some(&&*value.text));
-    }
+        .filter(|value| marks.covers(&value.key.path));
+    let mut texts = Vec::from_iter(marked.map(|value| &*value.text));
+    texts.sort_unstable();
+    texts
+}
+
+fn unmarked_values<'a>(outline: &'a Outline<'_>, marks: &Marks) -> Vec<&'a Value> {
+    let may_describe_list = |value: &Value| value.is_tag || &*value.text == "[]";
+    let values = outline.values.iter();
+    values
+        .filter(|value| !marks.covers(&value.key.path) && !may_describe_list(value))
+        .collect()
 }
 
 /// Seed inputs: each format, with lists, documents, anchors and comments.

@@ -1,159 +1,39 @@
 //! Finds the key of one content that means the same as a key of another. A position is no identity, because list items
 //! and documents can be inserted and moved.
 
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
 
+use super::index::{KeyIndex, MarkedOutline};
+use super::items::{Pairs, pair_items};
 use super::path::{self, Step};
-use super::{Ambiguous, Marks};
-use crate::Format;
-use crate::outline::{Key, Outline, Value};
+use super::{Marks, Side};
+use crate::hash::HashMap;
+use crate::outline::{Key, Node, Shape};
 
-/// Fields that name a list item.
-const IDENTITY_FIELDS: [&str; 5] = [".id", ".name", ".key", ".data-id", ".dataId"];
-
-/// The unmarked values of a list item, each with the rest of its key.
-type Item<'a> = Vec<(&'a str, &'a str)>;
-/// The items of a list, by their index.
-type List<'a> = BTreeMap<usize, Item<'a>>;
-
-/// The keys of one content, indexed for lookups.
-pub(super) struct KeyIndex<'a> {
-    pub(super) outline: &'a Outline<'a>,
-    values: HashMap<(usize, &'a str), &'a Value>,
-    /// Each key that has values or is one, with its document and what follows it.
-    prefixes: HashSet<(usize, &'a str, Step)>,
-    lists: HashMap<(usize, &'a str), List<'a>>,
-    documents: BTreeMap<usize, Document<'a>>,
-}
-
-/// What identifies a document.
-#[derive(Default)]
-struct Document<'a> {
-    /// The values that select when Spring Boot uses it; `None` for a marked one.
-    condition: Vec<Option<&'a str>>,
-    unmarked_keys: Vec<&'a str>,
-}
-
-impl<'a> KeyIndex<'a> {
-    pub(super) fn new(outline: &'a Outline<'a>, marks: &Marks) -> KeyIndex<'a> {
-        let mut index = KeyIndex {
-            outline,
-            values: HashMap::new(),
-            prefixes: HashSet::new(),
-            lists: HashMap::new(),
-            documents: BTreeMap::new(),
-        };
-        for value in &outline.values {
-            index.add(value, marks.covers(&value.key.path));
-        }
-        index
-    }
-
-    fn add(&mut self, value: &'a Value, is_marked: bool) {
-        let number = value.key.document;
-        let key = value.key.path.as_str();
-        self.values.insert((number, key), value);
-        self.prefixes
-            .extend(path::prefixes(key).map(|(prefix, step)| (number, prefix, step)));
-
-        for (brackets, index) in path::indexes(key) {
-            let list = self.lists.entry((number, &key[..brackets.start])).or_default();
-            let item = list.entry(index).or_default();
-            if !is_marked {
-                item.push((&key[brackets.end..], value.unquoted()));
-            }
-        }
-
-        let document = self.documents.entry(number).or_default();
-        let is_condition = key.starts_with("spring.config.activate.")
-            || key == "spring.profiles"
-            || key.starts_with("spring.profiles[");
-        if is_condition {
-            document.condition.push((!is_marked).then(|| value.unquoted()));
-        }
-        if !is_marked {
-            document.unmarked_keys.push(key);
-        }
-    }
-
-    pub(super) fn text(&self, key: &Key) -> Option<&'a str> {
-        let value = self.values.get(&(key.document, key.path.as_str()))?;
-        Some(&value.text)
-    }
-
-    pub(super) fn has_fields_below(&self, key: &Key) -> bool {
-        self.has(key.document, &key.path, Step::Field)
-    }
-
-    /// Whether a key is a map that has no fields yet.
-    pub(super) fn is_empty_map(&self, document: usize, key: &str) -> bool {
-        let value = self.values.get(&(document, key));
-        self.is_nested() && value.is_some_and(|value| matches!(&*value.text, "" | "{}" | "~" | "null"))
-    }
-
-    /// Whether this content has a value for a marked key of the other one. Each field of a map needs its own value,
-    /// whereas a marked list is one value, whatever its length.
-    pub(super) fn has_value_for(&self, key: &Key, marks: &Marks) -> bool {
-        let document = key.document;
-        let mut marked = path::prefixes(&key.path).skip_while(|(prefix, _)| !marks.covers(prefix));
-        let unshared =
-            marked.find(|(prefix, step)| *step != Step::Field || !self.has(document, prefix, *step));
-        let Some((prefix, step)) = unshared else {
-            return false;
-        };
-        let is_value_or_list =
-            self.has(document, prefix, Step::End) || self.has(document, prefix, Step::Item);
-        match step {
-            Step::Field => self.is_nested() && is_value_or_list && !self.is_empty_map(document, prefix),
-            Step::Item | Step::End => {
-                is_value_or_list || (self.is_nested() && self.has(document, prefix, Step::Field))
-            }
-        }
-    }
-
-    /// In properties, `a` and `a.b` are unrelated values.
-    fn is_nested(&self) -> bool {
-        self.outline.format != Format::Properties
-    }
-
-    fn has(&self, document: usize, key: &str, step: Step) -> bool {
-        self.prefixes.contains(&(document, key, step))
-    }
-}
-
-/// Adds the lists in which every value is marked, so that they are kept as a whole.
-pub(super) fn with_whole_lists(marks: &Marks, outlines: [&Outline<'_>; 2]) -> Marks {
-    let mut lists = HashSet::new();
-    let mut above_unmarked = HashSet::new();
-    for value in outlines.iter().flat_map(|outline| &outline.values) {
-        let key = &value.key.path;
-        if marks.covers(key) {
-            lists.extend(path::indexes(key).map(|(brackets, _)| &key[..brackets.start]));
-        } else {
-            // An empty list has no unmarked value.
-            let prefixes = path::prefixes(key).filter(|(_, step)| *step != Step::End || value.text != "[]");
-            above_unmarked.extend(prefixes.map(|(prefix, _)| prefix));
-        }
-    }
-    let mut extended = marks.clone();
-    for list in lists.difference(&above_unmarked).filter(|list| !list.is_empty()) {
-        extended.add_literal(list);
-    }
-    extended
-}
-
-/// Translates the marked keys of one content to the other.
-pub(super) struct Translator<'a> {
-    own: &'a KeyIndex<'a>,
-    other: &'a KeyIndex<'a>,
+/// The source and the target of a merge.
+pub(super) struct Alignment<'a> {
+    pub(super) source: KeyIndex<'a>,
+    pub(super) target: KeyIndex<'a>,
     marks: &'a Marks,
-    documents: HashMap<usize, Candidates>,
-    /// The index of each item in the other content, by the list and the other document.
-    matched_items: HashMap<(Key, usize), HashMap<usize, usize>>,
+    /// The lists in which every value is marked. They are kept as a whole.
+    whole_lists: BTreeSet<&'a str>,
+    /// For each document, the documents of both sides with its condition.
+    documents: HashMap<(Side, usize), Candidates>,
+    paired_lists: RefCell<HashMap<ListId<'a>, Rc<Pairs>>>,
 }
 
-/// The documents that have the same condition as one of the own content.
+/// A list, and the document of the other side that it is compared with.
+#[derive(PartialEq, Eq, Hash)]
+struct ListId<'a> {
+    side: Side,
+    document: usize,
+    path: &'a str,
+    other_document: usize,
+}
+
+/// The documents that have the same condition as a given one.
 struct Candidates {
     own: Vec<usize>,
     other: Vec<usize>,
@@ -161,108 +41,224 @@ struct Candidates {
     with_same_keys: Option<usize>,
 }
 
-impl<'a> Translator<'a> {
-    pub(super) fn new(own: &'a KeyIndex<'a>, other: &'a KeyIndex<'a>, marks: &'a Marks) -> Translator<'a> {
-        let documents = own.documents.iter().map(|(number, document)| {
-            let similar = |index: &KeyIndex<'_>, has_same_keys: bool| {
-                let found = index.documents.iter().filter(|(_, candidate)| {
-                    candidate.condition == document.condition
-                        && (!has_same_keys || candidate.unmarked_keys == document.unmarked_keys)
-                });
-                Vec::from_iter(found.map(|(number, _)| *number))
-            };
-            let candidates = Candidates {
-                own: similar(own, false),
-                other: similar(other, false),
-                with_same_keys: only_pair(&similar(own, true), &similar(other, true)),
-            };
-            (*number, candidates)
-        });
-        Translator {
-            own,
-            other,
+/// Why a marked key has no counterpart on the other side.
+pub(super) enum Unpaired {
+    /// No document of the other side has the condition of its document.
+    NoDocument,
+    /// Several documents could be the counterpart of its document.
+    UncertainDocument,
+    /// Its list item has no counterpart.
+    Item(UnpairedItem),
+    /// Its mark names a position, and its item has another one on the other side. The next promotion would overwrite
+    /// the value.
+    MovedOutOfMark,
+}
+
+/// A list item that only one side has.
+pub(super) struct UnpairedItem {
+    /// Its list.
+    pub(super) list: Key,
+    pub(super) index: usize,
+    /// The key that the list has, or would have, on the other side.
+    pub(super) other_list: Key,
+    pub(super) pairs: Rc<Pairs>,
+}
+
+impl UnpairedItem {
+    pub(super) fn key(&self) -> Key {
+        self.list.item(self.index)
+    }
+}
+
+impl<'a> Alignment<'a> {
+    pub(super) fn new(
+        source: &'a MarkedOutline<'a>,
+        target: &'a MarkedOutline<'a>,
+        marks: &'a Marks,
+    ) -> Alignment<'a> {
+        let whole_lists = whole_lists([source, target]);
+        let source = KeyIndex::new(source, &whole_lists);
+        let target = KeyIndex::new(target, &whole_lists);
+
+        let mut documents = HashMap::default();
+        for (side, own, other) in [(Side::Source, &source, &target), (Side::Target, &target, &source)] {
+            for (number, document) in &own.documents {
+                let similar = |index: &KeyIndex<'_>, has_same_keys: bool| {
+                    let found = index.documents.iter().filter(|(_, candidate)| {
+                        candidate.condition == document.condition
+                            && (!has_same_keys || candidate.unmarked_keys == document.unmarked_keys)
+                    });
+                    Vec::from_iter(found.map(|(number, _)| *number))
+                };
+                let candidates = Candidates {
+                    own: similar(own, false),
+                    other: similar(other, false),
+                    with_same_keys: only_pair(&similar(own, true), &similar(other, true)),
+                };
+                documents.insert((side, *number), candidates);
+            }
+        }
+        Alignment {
+            source,
+            target,
             marks,
-            documents: documents.collect(),
-            matched_items: HashMap::new(),
+            whole_lists,
+            documents,
+            paired_lists: RefCell::default(),
         }
     }
 
-    /// Whether no document of the other content has the condition of this key's document.
-    pub(super) fn is_in_unshared_document(&self, key: &Key) -> bool {
-        let candidates = self.documents.get(&key.document);
-        !self.has_single_documents() && candidates.is_some_and(|candidates| candidates.other.is_empty())
+    /// Whether a key is marked, or in a list that is kept as a whole.
+    pub(super) fn covers(&self, key: &str) -> bool {
+        let is_in_whole_list = !self.whole_lists.is_empty()
+            && path::prefixes(key).any(|(prefix, _)| self.whole_lists.contains(prefix));
+        is_in_whole_list || self.marks.covers(key)
     }
 
-    /// The key in the other content; `None` if that does not have its list item or its document.
-    pub(super) fn translate(&mut self, key: &Key) -> Result<Option<Key>, Ambiguous> {
-        if self.is_in_unshared_document(key) {
-            return Ok(None);
-        }
-        let document = self.other_document(key).ok_or(Ambiguous)?;
+    /// Whether a node is marked. For most nodes, the index of the marked values rules that out more cheaply.
+    pub(super) fn is_marked(&self, side: Side, node: &Node) -> bool {
+        let (own, _) = self.own_and_other(side);
+        let may_have_no_values = node.shape == Shape::Table || node.key.path.contains("<<");
+        (may_have_no_values || own.has_values_within(node.key.document, &node.key.path))
+            && self.covers(&node.key.path)
+    }
+
+    /// The outermost marked list that contains a marked key, or else the key. A marked list is one value, whatever its
+    /// length.
+    pub(super) fn unit<'k>(&self, key: &'k str) -> &'k str {
+        let mut lists = path::indexes(key).map(|(brackets, _)| &key[..brackets.start]);
+        lists.find(|list| self.covers(list)).unwrap_or(key)
+    }
+
+    /// The key that a marked key of `side` has on the other side.
+    pub(super) fn translate(&self, side: Side, key: &'a Key) -> Result<Key, Unpaired> {
+        let document = self.other_document(side, key)?;
 
         let mut indexes = Vec::new();
-        for (brackets, index) in path::indexes(&key.path) {
+        let mut has_moved = false;
+        for (brackets, index) in path::indexes(self.unit(&key.path)) {
             let list = &key.path[..brackets.start];
-            if self.marks.covers(list) {
-                break;
-            }
-            let own_list = Key {
+            let other_list = || Key {
+                document,
+                path: path::with_indexes(list, indexes.iter().copied()).into(),
+            };
+            let id = ListId {
+                side,
                 document: key.document,
-                path: list.to_owned(),
+                path: list,
+                other_document: document,
             };
-            let matches = match self.matched_items.entry((own_list, document)) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(unknown) => {
-                    let other_list = path::with_indexes(list, indexes.iter().copied());
-                    let own_items = self.own.lists.get(&(key.document, list));
-                    let other_items = self.other.lists.get(&(document, other_list.as_str()));
-                    unknown.insert(match own_items.zip(other_items) {
-                        Some((own_items, other_items)) => match_items(own_items, other_items)?,
-                        None => HashMap::new(),
-                    })
-                }
+            let mut paired_lists = self.paired_lists.borrow_mut();
+            let pairs = paired_lists.entry(id).or_insert_with(|| {
+                let (own, other) = self.own_and_other(side);
+                let other_list = other_list();
+                let other_items = other.list(document, &other_list.path);
+                Rc::new(pair_items(own.list(key.document, list), other_items))
+            });
+
+            let Some(&other_index) = pairs.indexes.get(&index) else {
+                return Err(Unpaired::Item(UnpairedItem {
+                    list: key.with_path(list),
+                    index,
+                    other_list: other_list(),
+                    pairs: Rc::clone(pairs),
+                }));
             };
-            match matches.get(&index) {
-                Some(other_index) => indexes.push(*other_index),
-                // An item that is marked as a whole must be neither added nor removed.
-                None if self.marks.covers(&key.path[..brackets.end]) => return Err(Ambiguous),
-                None => return Ok(None),
-            }
+            has_moved |= other_index != index;
+            indexes.push(other_index);
         }
 
-        let path = path::with_indexes(&key.path, indexes.into_iter());
-        // If the mark names a position that the item has left, the next promotion would overwrite its value.
-        if !self.marks.covers(&path) {
-            return Err(Ambiguous);
+        let mut path = Rc::clone(&key.path);
+        if has_moved {
+            path = path::with_indexes(&key.path, indexes.into_iter()).into();
+            if !self.covers(&path) {
+                return Err(Unpaired::MovedOutOfMark);
+            }
         }
-        Ok(Some(Key { document, path }))
+        Ok(Key { document, path })
     }
 
-    fn has_single_documents(&self) -> bool {
-        self.own.documents.len() <= 1 && self.other.documents.len() <= 1
+    /// Whether the target has a value for a marked key of the source, which is already translated. Each field of a map
+    /// needs its own value.
+    pub(super) fn target_has_value_for(&self, key: &Key) -> bool {
+        let target = &self.target;
+        if target.has_value(key) {
+            return true;
+        }
+        let has = |prefix, step| target.has(key.document, prefix, step);
+        let mut marked = path::prefixes(&key.path).skip_while(|(prefix, _)| !self.covers(prefix));
+        let Some((prefix, step)) = marked.find(|(prefix, step)| *step != Step::Field || !has(prefix, *step))
+        else {
+            return false;
+        };
+        let is_value_or_list = has(prefix, Step::End) || has(prefix, Step::Item);
+        match step {
+            Step::Field => {
+                target.is_nested() && is_value_or_list && !target.is_empty_map(key.document, prefix)
+            }
+            Step::Item | Step::End => is_value_or_list || (target.is_nested() && has(prefix, Step::Field)),
+        }
     }
 
     /// Documents with the same condition are distinguished by their keys: first the marked one, and then all others.
-    fn other_document(&self, key: &Key) -> Option<usize> {
-        if self.has_single_documents() {
-            return Some(self.other.documents.keys().next().copied().unwrap_or(0));
+    fn other_document(&self, side: Side, key: &Key) -> Result<usize, Unpaired> {
+        let (own, other) = self.own_and_other(side);
+        if own.documents.len() <= 1 && other.documents.len() <= 1 {
+            return Ok(other.documents.keys().next().copied().unwrap_or(0));
         }
-        let candidates = self.documents.get(&key.document)?;
-        let head = key.path.split('[').next()?;
+        let candidates = self.documents.get(&(side, key.document));
+        let candidates = candidates.filter(|candidates| !candidates.other.is_empty());
+        let candidates = candidates.ok_or(Unpaired::NoDocument)?;
+
+        let head = key.path.split('[').next().unwrap_or_default();
         let with_head = |index: &KeyIndex<'_>, documents: &[usize]| {
-            let steps = [Step::Field, Step::Item, Step::End];
-            let has_head = |document: &usize| steps.iter().any(|step| index.has(*document, head, *step));
+            let has_head = |document: &usize| {
+                index.has_values_within(*document, head) || !index.list(*document, head).is_empty()
+            };
             Vec::from_iter(documents.iter().copied().filter(has_head))
         };
         only_pair(&candidates.own, &candidates.other)
             .or_else(|| {
                 only_pair(
-                    &with_head(self.own, &candidates.own),
-                    &with_head(self.other, &candidates.other),
+                    &with_head(own, &candidates.own),
+                    &with_head(other, &candidates.other),
                 )
             })
             .or(candidates.with_same_keys)
+            .ok_or(Unpaired::UncertainDocument)
     }
+
+    pub(super) fn own_and_other(&self, side: Side) -> (&KeyIndex<'a>, &KeyIndex<'a>) {
+        match side {
+            Side::Source => (&self.source, &self.target),
+            Side::Target => (&self.target, &self.source),
+        }
+    }
+}
+
+/// The lists in which every value is marked, on both sides.
+fn whole_lists<'a>(outlines: [&'a MarkedOutline<'a>; 2]) -> BTreeSet<&'a str> {
+    let values = || outlines.into_iter().flat_map(MarkedOutline::values);
+    let mut lists = BTreeSet::new();
+    for (value, _) in values().filter(|(_, is_marked)| *is_marked) {
+        let key = &*value.key.path;
+        lists.extend(path::indexes(key).map(|(brackets, _)| &key[..brackets.start]));
+    }
+    lists.remove("");
+
+    for (value, _) in values().filter(|(_, is_marked)| !is_marked) {
+        if lists.is_empty() {
+            break;
+        }
+        // Neither an empty list nor the tag of a list is a value within it.
+        let describes_list = value.is_tag || &*value.text == "[]";
+        for (prefix, step) in path::prefixes(&value.key.path) {
+            if step != Step::End || !describes_list {
+                lists.remove(prefix);
+            }
+        }
+    }
+    lists
 }
 
 /// The other document, if each side has exactly one.
@@ -271,47 +267,4 @@ fn only_pair(own: &[usize], other: &[usize]) -> Option<usize> {
         ([_], [document]) => Some(*document),
         _ => None,
     }
-}
-
-/// The index in `other` of each item that both lists have.
-fn match_items(own: &List<'_>, other: &List<'_>) -> Result<HashMap<usize, usize>, Ambiguous> {
-    let field = IDENTITY_FIELDS
-        .into_iter()
-        .find(|field| is_unique_field(own, field) && is_unique_field(other, field));
-    let own_identities = identities(own, field);
-    let other_identities = identities(other, field);
-    if own_identities == other_identities {
-        return Ok(own.keys().copied().zip(other.keys().copied()).collect());
-    }
-
-    let own_indexes: HashMap<_, _> = own_identities.iter().zip(own.keys()).collect();
-    let other_indexes: HashMap<_, _> = other_identities.iter().zip(other.keys()).collect();
-    let matches = own_indexes
-        .iter()
-        .filter_map(|(identity, index)| Some((**index, **other_indexes.get(identity)?)));
-    let matches: HashMap<_, _> = matches.collect();
-
-    let has_duplicates = own_indexes.len() < own.len() || other_indexes.len() < other.len();
-    // If both lists have an item of their own, it may have been edited rather than replaced.
-    let may_be_edited = matches.len() < own.len() && matches.len() < other.len();
-    if has_duplicates || may_be_edited {
-        return Err(Ambiguous);
-    }
-    Ok(matches)
-}
-
-fn is_unique_field(list: &List<'_>, field: &str) -> bool {
-    let values = list.values().flatten().filter(|(name, _)| *name == field);
-    HashSet::<_>::from_iter(values).len() == list.len()
-}
-
-/// What identifies each item: the given field, or else all of its unmarked values.
-fn identities<'a>(list: &List<'a>, field: Option<&str>) -> Vec<Item<'a>> {
-    let identities = list.values().map(|item| {
-        let mut values = item.clone();
-        values.retain(|(name, _)| field.is_none_or(|field| *name == field));
-        values.sort_unstable();
-        values
-    });
-    identities.collect()
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::{Ambiguous, path};
+use super::{Failure, path};
 use crate::Format;
 use crate::outline::{CONTENT_BYTES_MAX, Key, Node, Outline, Shape};
 
@@ -13,6 +13,8 @@ pub(super) struct Addition {
     pub(super) node: usize,
     /// Its key in the edited content.
     pub(super) key: Key,
+    /// For a list item, the key of the item of the edited content that follows it.
+    pub(super) next: Option<Key>,
     /// What to add of its children; empty to add the whole node.
     pub(super) children: Vec<Addition>,
 }
@@ -53,6 +55,12 @@ impl<'a> Lines<'a> {
         at - self.line_start(at)
     }
 
+    /// The position of the `-` before an item of a YAML block list.
+    fn dash_before(&self, item: &Node) -> Option<usize> {
+        let before = self.outline.text[..item.start].trim_end();
+        Some(before.strip_suffix('-')?.len()).filter(|_| self.outline.format == Format::Yaml)
+    }
+
     fn begins_line(&self, at: usize) -> bool {
         let before = &self.outline.text[self.line_start(at)..at];
         before.bytes().rev().all(|byte| matches!(byte, b' ' | b'\t'))
@@ -81,30 +89,76 @@ impl<'a> Editor<'a> {
     }
 
     /// Gives a node the value of a node of the other content.
-    pub(super) fn replace(&mut self, node: &Node, other: &Node) -> Result<(), Ambiguous> {
+    pub(super) fn replace(&mut self, node: &Node, other: &Node) -> Result<(), Failure> {
         let text = self.value_text(other, self.base.column(node.start))?;
         self.push(node.name_end..node.end, text, 0);
         Ok(())
     }
 
-    /// Removes the lines of a node.
-    pub(super) fn remove(&mut self, node: &Node) -> Result<(), Ambiguous> {
-        if !self.base.begins_line(node.start) {
-            return Err(Ambiguous);
+    /// Gives the name of a node the list indexes of a key.
+    pub(super) fn renumber(&mut self, node: &Node, key: &Key) {
+        if node.key != *key {
+            let name = name_with_indexes(self.base.outline, node, key);
+            self.push(node.start..node.name_end, name, 0);
         }
-        let end = self.base.next_line_start(node.end);
-        let end = end.unwrap_or(self.base.outline.text.len());
-        self.push(self.base.line_start(node.start)..end, String::new(), 0);
+    }
+
+    /// Removes the lines of a node.
+    pub(super) fn remove(&mut self, node: &Node) -> Result<(), Failure> {
+        if !self.base.begins_line(node.start) {
+            return Err(Failure::at(&node.key));
+        }
+        self.remove_lines(node.start..node.end);
         Ok(())
     }
 
+    /// Removes some children of a node, with their separators.
+    pub(super) fn remove_children(&mut self, parent: &Node, are_removed: &[bool]) {
+        let outline = self.base.outline;
+        let child = |position: usize| Some(&outline.nodes[*parent.children.get(position)?]);
+        let is_flow = self.is_flow(parent);
+        let start_of = |base: &Lines<'_>, node: &Node| {
+            let dash = base.dash_before(node).filter(|_| parent.shape == Shape::List);
+            dash.unwrap_or(node.start)
+        };
+
+        let mut position = 0;
+        for run in are_removed.chunk_by(bool::eq) {
+            let positions = position..position + run.len();
+            position = positions.end;
+            let (true, Some(first), Some(last)) = (run[0], child(positions.start), child(positions.end - 1))
+            else {
+                continue;
+            };
+
+            let start = start_of(&self.base, first);
+            if !is_flow && self.base.begins_line(start) {
+                self.remove_lines(start..outline.end_of(last));
+                continue;
+            }
+            let previous = positions.start.checked_sub(1).and_then(child);
+            let range = match (previous, child(positions.end)) {
+                (_, Some(next)) => start..start_of(&self.base, next),
+                (Some(previous), None) => previous.end..last.end,
+                (None, None) => start..last.end,
+            };
+            self.push(range, String::new(), 0);
+        }
+    }
+
+    fn remove_lines(&mut self, range: Range<usize>) {
+        let end = self.base.next_line_start(range.end);
+        let end = end.unwrap_or(self.base.outline.text.len());
+        self.push(self.base.line_start(range.start)..end, String::new(), 0);
+    }
+
     /// Adds a field to a map, before the field `next` or else after the last one.
-    pub(super) fn insert(
+    pub(super) fn insert_field(
         &mut self,
         map: &Node,
         next: Option<&Node>,
         field: &Addition,
-    ) -> Result<(), Ambiguous> {
+    ) -> Result<(), Failure> {
         let nodes = &self.base.outline.nodes;
         // The tables of a TOML document follow its fields.
         let fields = map
@@ -112,18 +166,57 @@ impl<'a> Editor<'a> {
             .partition_point(|child| nodes[*child].shape != Shape::Table);
         let last = map.children[..fields].last().map(|child| &nodes[*child]);
         match (&map.shape, last) {
-            (Shape::FlowMap, Some(last)) => self.insert_in_braces(next, last, field),
-            (Shape::BlockMap | Shape::Table, _) => self.insert_lines(map, next, last, field),
-            _ => Err(Ambiguous),
+            (Shape::FlowMap, Some(last)) => self.insert_in_brackets(next, last, field),
+            (Shape::BlockMap | Shape::Table, _) => {
+                let indent = last.map_or(0, |last| self.base.column(last.start));
+                let text = self.field_text(field, indent, self.base.outline.format == Format::Toml)?;
+                self.insert_lines(
+                    &text,
+                    indent,
+                    next.map(|next| next.start),
+                    last.unwrap_or(map).end,
+                )
+            }
+            _ => Err(Failure::at(&field.key)),
         }
     }
 
-    fn insert_in_braces(
+    /// Adds an item to a list that has some, before the item `next` or else after the last one.
+    pub(super) fn insert_item(
+        &mut self,
+        list: &Node,
+        next: Option<&Node>,
+        item: &Addition,
+    ) -> Result<(), Failure> {
+        let last = list.children.last().filter(|_| list.shape == Shape::List);
+        let last = &self.base.outline.nodes[*last.ok_or_else(|| Failure::at(&item.key))?];
+        let Some(dash) = self.base.dash_before(last) else {
+            return self.insert_in_brackets(next, last, item);
+        };
+        let indent = self.base.column(dash);
+        let text = format!("- {}", self.field_text(item, indent + 2, false)?);
+        let next_dash = next.and_then(|next| self.base.dash_before(next));
+        self.insert_lines(&text, indent, next_dash, last.end)
+    }
+
+    /// Gives an empty list the children of `list` as its items.
+    pub(super) fn fill_list(&mut self, empty: &Node, list: &Addition) -> Result<(), Failure> {
+        let parent = empty.parent.map(|parent| &self.base.outline.nodes[parent]);
+        let is_flow = self.base.outline.format != Format::Yaml || parent.is_some_and(|map| self.is_flow(map));
+        let mut text = self.children_text(list, self.base.column(empty.start), is_flow)?;
+        if empty.start < empty.name_end {
+            text.insert_str(0, self.separator(is_flow));
+        }
+        self.push(empty.name_end..empty.end, text, 0);
+        Ok(())
+    }
+
+    fn insert_in_brackets(
         &mut self,
         next: Option<&Node>,
         last: &Node,
         field: &Addition,
-    ) -> Result<(), Ambiguous> {
+    ) -> Result<(), Failure> {
         let indent = self.base.column(last.start);
         let separator = if self.base.begins_line(last.start) {
             let spaces = self.spaces(indent)?;
@@ -139,30 +232,26 @@ impl<'a> Editor<'a> {
         Ok(())
     }
 
+    /// Inserts text in the column `indent`: before the position `next`, or else after the line with the position
+    /// `after`.
     fn insert_lines(
         &mut self,
-        map: &Node,
-        next: Option<&Node>,
-        last: Option<&Node>,
-        field: &Addition,
-    ) -> Result<(), Ambiguous> {
-        let indent = last.map_or(0, |last| self.base.column(last.start));
+        text: &str,
+        indent: usize,
+        next: Option<usize>,
+        after: usize,
+    ) -> Result<(), Failure> {
         let spaces = self.spaces(indent)?;
-        let text = self.field_text(field, indent, self.base.outline.format == Format::Toml)?;
         let line_break = self.line_break;
-
-        if let Some(next) = next.filter(|next| !self.base.begins_line(next.start)) {
-            self.push(
-                next.start..next.start,
-                format!("{text}{line_break}{spaces}"),
-                indent,
-            );
+        if let Some(next) = next.filter(|next| !self.base.begins_line(*next)) {
+            self.push(next..next, format!("{text}{line_break}{spaces}"), indent);
             return Ok(());
         }
-        let line_start = match (next, last.unwrap_or(map).end) {
-            (Some(next), _) => Some(self.base.line_start(next.start)),
+
+        let line_start = match (next, after) {
+            (Some(next), _) => Some(self.base.line_start(next)),
             (None, 0) => Some(0),
-            (None, end) => self.base.next_line_start(end),
+            (None, after) => self.base.next_line_start(after),
         };
         let end = self.base.outline.text.len();
         match line_start {
@@ -172,74 +261,108 @@ impl<'a> Editor<'a> {
         Ok(())
     }
 
-    /// Adds a TOML table at the end.
-    pub(super) fn append_table(&mut self, table: &Addition) -> Result<(), Ambiguous> {
-        let header = &self.other.outline.nodes[table.node];
+    /// Adds a TOML table before the table `next`, or else at the end.
+    pub(super) fn insert_table(&mut self, next: Option<&Node>, table: &Addition) -> Result<(), Failure> {
+        let other = self.other.outline;
+        let header = &other.nodes[table.node];
         let line_break = self.line_break;
-        let mut text = format!(
-            "{line_break}{}",
-            &self.other.outline.text[header.start..header.end]
-        );
+        let end = if table.children.is_empty() {
+            other.end_of(header)
+        } else {
+            header.end
+        };
+        let mut text = Vec::from_iter(other.text[header.start..end].lines()).join(line_break);
         for field in &table.children {
             text.push_str(line_break);
             text.push_str(&self.field_text(field, 0, true)?);
         }
+
         let end = self.base.outline.text.len();
-        self.push(end..end, text + line_break, 0);
+        match next {
+            Some(next) => self.push(next.start..next.start, text + line_break, 0),
+            None => self.push(end..end, format!("{line_break}{text}{line_break}"), 0),
+        }
         Ok(())
     }
 
     /// Returns the edited content.
-    pub(super) fn finish(mut self) -> Result<String, Ambiguous> {
+    pub(super) fn finish(mut self) -> Result<String, Failure> {
         self.edits
             .sort_by_key(|edit| (edit.range.start, edit.range.end, Reverse(edit.indent)));
         let base = self.base.outline;
-        let mut content = base.byte_order_mark.to_owned();
+        let mut content = String::with_capacity(base.text.len() + base.text.len() / 8);
+        content.push_str(base.byte_order_mark);
         let mut copied = 0;
         for edit in &self.edits {
-            content.push_str(base.text.get(copied..edit.range.start).ok_or(Ambiguous)?);
+            let unchanged = base.text.get(copied..edit.range.start);
+            content
+                .push_str(unchanged.ok_or_else(|| Failure::ambiguous("two edits of the content overlap"))?);
             content.push_str(&edit.text);
             copied = edit.range.end;
         }
         Ok(content + &base.text[copied..])
     }
 
-    /// The name and the value of a field that starts in the column `indent`.
-    fn field_text(&mut self, field: &Addition, indent: usize, is_flow: bool) -> Result<String, Ambiguous> {
+    /// The name and the value of a field, or the value of an item, that starts in the column `indent`.
+    fn field_text(&mut self, field: &Addition, indent: usize, is_flow: bool) -> Result<String, Failure> {
         let other = self.other.outline;
         let node = &other.nodes[field.node];
-        // In properties, the name has the list indexes.
-        let name = &other.text[node.start..node.name_end];
-        let indexes = Vec::from_iter(path::indexes(&field.key.path).map(|(_, index)| index));
-        let outer_indexes = indexes.len().saturating_sub(path::indexes(name).count());
-        let name = path::with_indexes(name, indexes.into_iter().skip(outer_indexes));
+        let name = name_with_indexes(other, node, &field.key);
         if field.children.is_empty() {
             return Ok(name + &self.value_text(node, indent)?);
         }
-        if node.shape == Shape::List {
-            return Err(Ambiguous);
+        // Part of an item would be a new item.
+        if name.is_empty() {
+            return Err(Failure::at(&field.key));
+        }
+        Ok(name + self.separator(is_flow) + &self.children_text(field, indent, is_flow)?)
+    }
+
+    /// A map or a list with only some of its children, for a name in the column `indent`.
+    fn children_text(&mut self, parent: &Addition, indent: usize, is_flow: bool) -> Result<String, Failure> {
+        let is_list = self.other.outline.nodes[parent.node].shape == Shape::List;
+        let dash = if is_list && !is_flow { "- " } else { "" };
+        let children = parent.children.iter();
+        let children = children.map(|child| self.field_text(child, indent + 2 + dash.len(), is_flow));
+        let children = children.collect::<Result<Vec<_>, _>>()?;
+        if is_flow && is_list {
+            return Ok(format!("[{}]", children.join(", ")));
+        }
+        if is_flow {
+            return Ok(format!("{{{}}}", children.join(", ")));
         }
 
-        let children = field
-            .children
-            .iter()
-            .map(|child| self.field_text(child, indent + 2, is_flow));
-        let children = children.collect::<Result<Vec<_>, _>>()?;
-        if is_flow {
-            let separator = if other.format == Format::Toml { " =" } else { ":" };
-            return Ok(format!("{name}{separator} {{{}}}", children.join(", ")));
-        }
-        let mut text = name + ":";
+        let mut text = String::new();
         for child in children {
             text.push_str(self.line_break);
             text.push_str(&self.spaces(indent + 2)?);
+            text.push_str(dash);
             text.push_str(&child);
         }
         Ok(text)
     }
 
+    /// What is between a name and a map or a list.
+    fn separator(&self, is_flow: bool) -> &'static str {
+        match self.base.outline.format {
+            Format::Toml => " = ",
+            _ if is_flow => ": ",
+            _ => ":",
+        }
+    }
+
+    /// Whether the children of a node are in brackets.
+    fn is_flow(&self, node: &Node) -> bool {
+        let first = node
+            .children
+            .first()
+            .map(|child| &self.base.outline.nodes[*child]);
+        let has_dash = first.and_then(|first| self.base.dash_before(first)).is_some();
+        node.shape == Shape::FlowMap || (node.shape == Shape::List && !has_dash)
+    }
+
     /// The text after the name of a node of the other content, for a name in the column `indent`.
-    fn value_text(&mut self, node: &Node, indent: usize) -> Result<String, Ambiguous> {
+    fn value_text(&mut self, node: &Node, indent: usize) -> Result<String, Failure> {
         let other = self.other.outline;
         let old_indent = self.other.column(node.start);
         let is_indented = matches!(other.format, Format::Yaml | Format::Json);
@@ -259,10 +382,10 @@ impl<'a> Editor<'a> {
         Ok(text)
     }
 
-    fn spaces(&mut self, count: usize) -> Result<String, Ambiguous> {
+    fn spaces(&mut self, count: usize) -> Result<String, Failure> {
         self.indentation_bytes += count;
         if self.indentation_bytes > CONTENT_BYTES_MAX {
-            return Err(Ambiguous);
+            return Err(Failure::ambiguous("the merged content would be too large"));
         }
         Ok(" ".repeat(count))
     }
@@ -270,4 +393,12 @@ impl<'a> Editor<'a> {
     fn push(&mut self, range: Range<usize>, text: String, indent: usize) {
         self.edits.push(Edit { range, text, indent });
     }
+}
+
+/// The name of a node with the list indexes of `key`. In properties, the indexes are part of the name.
+fn name_with_indexes(outline: &Outline<'_>, node: &Node, key: &Key) -> String {
+    let name = &outline.text[node.start..node.name_end];
+    let indexes = Vec::from_iter(path::indexes(&key.path).map(|(_, index)| index));
+    let outer_indexes = indexes.len().saturating_sub(path::indexes(name).count());
+    path::with_indexes(name, indexes.into_iter().skip(outer_indexes))
 }

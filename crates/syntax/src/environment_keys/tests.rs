@@ -1,5 +1,7 @@
 //! Cases of merging the contents of two namespaces.
 
+mod confirmations;
+mod hazards;
 mod seeded;
 
 use super::*;
@@ -17,6 +19,10 @@ fn content(format: Option<Format>, text: &str) -> Content<'_> {
     }
 }
 
+fn copying<'a>(copied: &'a [&'a Marks]) -> Confirmed<'a> {
+    Confirmed { copied, kept: &[] }
+}
+
 fn confirm(
     format: Option<Format>,
     source: &str,
@@ -28,7 +34,7 @@ fn confirm(
         content(format, source),
         target.map(|target| content(format, target)),
         &Marks::new(marks.iter().copied()),
-        &[&Marks::new(keys.iter().copied())],
+        copying(&[&Marks::new(keys.iter().copied())]),
     )
 }
 
@@ -57,7 +63,12 @@ fn marked_key_keeps_value_of_target() {
         (TOML, "db = { url = 'test', new = 1 }\n", "[db]\nurl = 'prod'\n", "db = { url = 'prod', new = 1 }\n"),
         (PROPERTIES, "a = 1\\\n  2\nnew=2\ndb.url=test", "# x\r\na : 0\r\nold=1\r\ndb.url=prod\r\n", "a = 1\\\n  2\nnew=2\ndb.url=prod"),
         (PROPERTIES, "\u{feff}db.url=test\nnew=1\n", "\u{feff}db.url=prod\n", "\u{feff}db.url=prod\nnew=1\n"),
-        (PROPERTIES, "db.url=dev\nnew=1\ndb.url=test\n", "db.url=old\ndb.url=prod\n", "db.url=prod\nnew=1\ndb.url=prod\n"),
+        (PROPERTIES, "a=1\na=2\ndb.url=test\n", "a=0\na=2\ndb.url=prod\n", "a=1\na=2\ndb.url=prod\n"),
+        (YAML, "DB:\n  Url: test\nnew: 1\n", "DB:\n  Url: prod\n", "DB:\n  Url: prod\nnew: 1\n"),
+        (YAML, "db.url: t\nr:\n- !NEW\n  a: 1\n", "db.url: p\nr:\n- !OLD\n  a: 1\n", "db.url: p\nr:\n- !NEW\n  a: 1\n"),
+        (YAML, "db.url: t\nr: !NEW [1]\n", "db.url: p\nr: [1]\n", "db.url: p\nr: !NEW [1]\n"),
+        (YAML, "db.url: !TEST {a: 1}\nnew: 1\n", "db.url: !PROD {a: 1}\n", "db.url: !PROD {a: 1}\nnew: 1\n"),
+        (YAML, "db.url: t\nhost: b\n", "db.url: ${host}${HOME}\nhost: a\n", "db.url: ${host}${HOME}\nhost: b\n"),
     ];
     for (format, source, target, expected) in cases {
         let merged = promote(format, source, target, &["db.url"]);
@@ -141,7 +152,9 @@ fn config_is_held_if_value_cannot_be_kept() {
         (Some(Format::Xml), "<db><url>test</url></db>", "<db><url>prod</url></db>", HoldReason::Unparsable),
         (None, "db.url=test", "db.url=prod", HoldReason::Unparsable),
         (PROPERTIES, "x=2\rdb.url=test\r", "x=1\rdb.url=prod\r", HoldReason::Unparsable),
-        (JSON, r#"{"db":{"url":"test"},"db.url":1}"#, r#"{"db":{"url":"prod"},"db.url":1}"#, HoldReason::Unparsable),
+        (JSON, r#"{"db":{"url":"test"},"db.url":1}"#, r#"{"db":{"url":"prod"},"db.url":1}"#, HoldReason::Ambiguous),
+        (PROPERTIES, "db.url=dev\nnew=1\ndb.url=test\n", "db.url=old\ndb.url=prod\n", HoldReason::Ambiguous),
+        (None, "DB_URL=test", "DB_URL=prod", HoldReason::Unparsable),
         (YAML, "db: off", "db:\n  url: prod", HoldReason::Ambiguous),
         // The anchors would change other keys.
         (YAML, "db:\n  url: &u test\nother: *u\n", "db:\n  url: &u prod\nother: *u\n", HoldReason::Ambiguous),
@@ -194,17 +207,22 @@ fn encrypted_content_may_have_any_marked_key() {
     };
     let marks = Marks::new(["db.url"]);
     for target in [Some(encrypted("cHJvZA==")), None] {
-        let held = merge(encrypted("dGVzdA=="), target, &marks, &[]);
+        let held = merge(encrypted("dGVzdA=="), target, &marks, Confirmed::default());
         assert_eq!(held.content, Err(HoldReason::Encrypted));
         assert!(
-            merge(encrypted("dGVzdA=="), target, &marks, &[&marks])
+            merge(encrypted("dGVzdA=="), target, &marks, copying(&[&marks]))
                 .content
                 .is_ok()
         );
         assert!(
-            merge(encrypted("dGVzdA=="), target, &Marks::default(), &[])
-                .content
-                .is_ok()
+            merge(
+                encrypted("dGVzdA=="),
+                target,
+                &Marks::default(),
+                Confirmed::default()
+            )
+            .content
+            .is_ok()
         );
     }
 }
@@ -213,7 +231,7 @@ fn encrypted_content_may_have_any_marked_key() {
 fn value_is_not_copied_between_formats() {
     let marks = Marks::new(["db.url"]);
     let source = content(YAML, "db.url: test\n");
-    let merged = |target| merge(source, Some(target), &marks, &[]).content;
+    let merged = |target| merge(source, Some(target), &marks, Confirmed::default()).content;
     assert_eq!(
         merged(content(PROPERTIES, "db.url=prod\n")),
         Err(HoldReason::Unparsable)
@@ -291,6 +309,127 @@ fn difference_is_intended_if_namespaces_without_mark_agree() {
         (content(YAML, "a: 3\nb: 3\nc: 1\nd: 3"), &marks),
     ];
     assert_eq!(intended_differences(&contents), ["a"]);
+}
+
+#[test]
+fn spellings_of_key_are_compared_with_each_other() {
+    let marks = Marks::new(["jdbc-url", "user-name"]);
+    let contents = [
+        (content(YAML, "jdbcUrl: 1\nuserName: 1"), &marks),
+        (content(YAML, "jdbc-url: 1\nuserName: 2"), &marks),
+    ];
+    assert_eq!(intended_differences(&contents), ["userName"]);
+}
+
+#[test]
+fn cause_names_key_or_side_at_fault() {
+    #[rustfmt::skip]
+    let cases = [
+        (YAML, "url: t", "a: 1", ""),
+        (YAML, "a: 1", "r: [{id: a, url: p}]", ""),
+        (YAML, "url: t", "r: [{id: a, url: p}]", "only the target has the list item of r[0].url"),
+        (YAML, "URL: t", "url: p", "the target spells URL as url"),
+        (YAML, "R: [{id: a, url: t}]", "r: [{id: a, url: p}]", "the target spells R[0].url as r[0].url"),
+        (PROPERTIES, "url=t", "url=p\nURL=p", "the target has url more than once"),
+        (YAML, "url: t", "url: ${db-host:x}\ndbHost: p", "url refers to dbHost, which only the target defines"),
+        (YAML, "a: 1\n---\nb: 1", "a: 1\n---\nc: 1\nurl: p", "the document of url (2) cannot be paired, because several have the same profile"),
+        (YAML, "url: |\n  t\nx: 2\n", "url: |\n  p", "the YAML block of url would change, because a content ends without a line break"),
+        (YAML, "url: &u t\nb: *u", "url: &u p\nb: *u", "b would change, because a YAML anchor shares values between keys"),
+        (YAML, "url: t", "a: 1\nurl: 'p", "the target contains no valid YAML, line 2, column 6: missing closing quote"),
+        (PROPERTIES, "{\"url\": 1}", "url=p", "the source has the type properties, but contains YAML"),
+        (None, "url=t", "url=p", "the source does not have the type YAML, JSON, TOML or properties"),
+    ];
+    for (format, source, target, cause) in cases {
+        let held = promote(format, source, target, &["url", "r[*].url"]);
+        assert!(held.content.is_err(), "{source}");
+        assert_eq!(held.cause, cause);
+    }
+}
+
+#[test]
+fn number_is_no_identity() {
+    let marks = ["*.count"];
+    for id in ["N", "\"N\"", "!!str N", "0xN", "N.0"] {
+        let rules = |first: &str, second: &str| {
+            let rule = |number, rest| format!("- id: {}\n{rest}", id.replace('N', number));
+            rule("1", first) + &rule("2", second)
+        };
+        let sms = "  on: sms\n  count: 10\n";
+        let order = "  on: order\n  count: 5000\n";
+        let held = promote(YAML, &rules(sms, order), &rules(order, sms), &marks);
+        assert_eq!(held.content, Err(HoldReason::Ambiguous), "{id}");
+    }
+
+    // Another field can still name the items, and so can text beside numbers.
+    let source = "[{id: 1, name: a, count: 0}, {id: 2, name: 404, count: 0}]";
+    let target = "[{id: 2, name: 404, count: 2}, {id: 7, name: a, count: 1}]";
+    assert_eq!(
+        promote(YAML, source, target, &marks).content.as_deref(),
+        Ok("[{id: 1, name: a, count: 1}, {id: 2, name: 404, count: 2}]")
+    );
+}
+
+#[test]
+fn mark_matches_other_notations_of_spring() {
+    let cases = [
+        ("shards[0].url", "shards:\n  0:\n    url: ENV\n"),
+        ("urls[a.b]", "urls:\n  \"[a.b]\": ENV\n"),
+        ("db.jdbc-url", "db:\n  jdbcUrl: ENV\n"),
+    ];
+    for (mark, template) in cases {
+        let source = template.replace("ENV", "test") + "new: 1\n";
+        let merged = promote(YAML, &source, &template.replace("ENV", "prod"), &[mark]);
+        assert_eq!(merged.content, Ok(source.replace("test", "prod")));
+    }
+}
+
+/// The merger pairs these keys by their text, and only the independent check sees the difference.
+#[test]
+fn result_that_applications_read_differently_is_held() {
+    const EU: &str = "spring.profiles: eu\nr.url: eu\n";
+    #[rustfmt::skip]
+    let cases = [
+        (JSON, r#"{"r": {"url": "t"}, "r": {"a": 1}}"#, r#"{"r": {"url": "p"}}"#),
+        (PROPERTIES, "r.0.id=b\nr.0.url=t\nr.1.id=a\nr.1.url=t", "r.0.id=a\nr.0.url=a\nr.1.id=b\nr.1.url=b"),
+        (YAML, &format!("{EU}---\nr.url: t\n"), &format!("r.url: p\n---\n{EU}")),
+    ];
+    for (format, source, target) in cases {
+        let held = promote(format, source, target, &["*.url"]);
+        assert_eq!(held.content, Err(HoldReason::Ambiguous), "{source}");
+        assert!(
+            held.cause.starts_with("applications would read"),
+            "{}",
+            held.cause
+        );
+    }
+}
+
+#[test]
+fn search_suggests_full_keys_for_unmatched_marks() {
+    let mut search = MarkSearch::new(Marks::new(["password", "datasource", "uri", "pool-size", "typo"]));
+    search.visit(content(
+        YAML,
+        "spring.datasource: {password: x}\nr: [{uri: a}, {uri: b}]",
+    ));
+    search.visit(content(
+        PROPERTIES,
+        "poolSize=1\nredis.password=x\nold-password=x",
+    ));
+    search.visit(content(None, "typo=1"));
+    assert!(!search.is_complete());
+    let unmatched = search.into_unmatched();
+    let lines = Vec::from_iter(
+        unmatched
+            .iter()
+            .map(|(mark, keys)| format!("{mark}: {}", keys.join(" "))),
+    );
+    let expected = [
+        "datasource: spring.datasource",
+        "password: redis.password spring.datasource.password",
+        "typo: ",
+        "uri: r[*].uri",
+    ];
+    assert_eq!(lines, expected);
 }
 
 #[test]

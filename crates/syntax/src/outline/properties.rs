@@ -1,5 +1,7 @@
 //! The outline of a properties file.
 
+use std::borrow::Cow;
+
 use super::{Shape, Tree, without_indentation};
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
@@ -63,7 +65,10 @@ fn name_length(line: &str) -> usize {
 }
 
 /// A key as applications read it.
-pub fn unescape(name: &str) -> String {
+pub fn unescape(name: &str) -> Cow<'_, str> {
+    if !name.contains('\\') {
+        return Cow::Borrowed(name);
+    }
     let mut units = Vec::new();
     let mut rest = name;
     while let Some((plain, escaped)) = rest.split_once('\\') {
@@ -89,5 +94,5 @@ pub fn unescape(name: &str) -> String {
         }
     }
     units.extend(rest.encode_utf16());
-    String::from_utf16_lossy(&units)
+    Cow::Owned(String::from_utf16_lossy(&units))
 }

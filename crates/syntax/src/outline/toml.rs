@@ -101,7 +101,7 @@ impl<'a> Reader<'a> {
         let (shape, last) = match first.kind() {
             EventKind::Scalar => {
                 let text = self.source.get(first)?.as_str().replace("\r\n", "\n");
-                (Shape::Scalar(text), first)
+                (Shape::Scalar(text.into()), first)
             }
             EventKind::ArrayOpen => loop {
                 if let Some(close) = self.take(EventKind::ArrayClose) {

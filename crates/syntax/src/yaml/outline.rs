@@ -2,22 +2,24 @@
 //!
 //! The recursion ends at the depth limit of [`Tree`].
 
+use std::borrow::Cow;
 use std::collections::HashMap;
+use std::rc::Rc;
 
-use super::scanner::{Scanner, Span, Style, Token};
+use super::Tokens;
+use super::scanner::{Span, Style, Token};
 use crate::outline::{Shape, Tree, without_indentation};
 
-pub(crate) fn read(text: &str) -> Option<Tree> {
-    let chars = Vec::from_iter(text.chars());
+pub(crate) fn read(text: &str, tokens: &Tokens) -> Option<Tree> {
     let mut reader = Reader {
         text,
-        byte_offsets: text.char_indices().map(|(at, _)| at).collect(),
-        scanner: Scanner::new(&chars),
+        byte_offsets: (!text.is_ascii()).then(|| text.char_indices().map(|(at, _)| at).collect()),
+        tokens: &tokens.0,
         tree: Tree::default(),
         anchors: HashMap::new(),
     };
     loop {
-        let (token, start) = reader.peek()?;
+        let (token, start) = reader.peek();
         match token {
             Token::StreamEnd => return Some(reader.tree),
             Token::Version(_) | Token::TagHandle(_) | Token::Directive | Token::DocumentEnd => {
@@ -34,9 +36,10 @@ pub(crate) fn read(text: &str) -> Option<Tree> {
 
 struct Reader<'a> {
     text: &'a str,
-    /// The byte offset of each character. The scanner counts characters.
-    byte_offsets: Vec<usize>,
-    scanner: Scanner<'a>,
+    /// The byte offset of each character, because the scanner counts characters. `None` for ASCII.
+    byte_offsets: Option<Vec<usize>>,
+    /// The tokens that have not been consumed yet.
+    tokens: &'a [(Token, usize)],
     tree: Tree,
     /// The nodes that are complete, by their anchor.
     anchors: HashMap<&'a str, usize>,
@@ -46,9 +49,9 @@ impl<'a> Reader<'a> {
     /// Reads the value of a node. An empty value ends at `end`. In a block map, a list need not be indented.
     fn read_value(&mut self, node: usize, mut end: usize, is_in_block_map: bool) -> Option<()> {
         let mut anchor = None;
-        let mut tag = String::new();
+        let mut tag = None;
         loop {
-            let (token, start) = self.peek()?;
+            let (token, start) = self.peek();
             match token {
                 Token::Anchor(name) => {
                     anchor = Some(self.slice(name));
@@ -57,7 +60,7 @@ impl<'a> Reader<'a> {
                 }
                 Token::Tag(_) => {
                     let name = self.text[start..].split(char::is_whitespace).next()?;
-                    tag = format!("{name} ");
+                    tag = Some(name);
                     end = start + name.len();
                 }
                 _ => break,
@@ -65,8 +68,8 @@ impl<'a> Reader<'a> {
             self.take(token)?;
         }
 
-        let (token, start) = self.peek()?;
-        let (shape, end) = match token {
+        let (token, start) = self.peek();
+        let (mut shape, end) = match token {
             Token::Alias(name) => {
                 self.take(token)?;
                 let anchored = self.anchors.get(self.slice(name))?;
@@ -75,7 +78,7 @@ impl<'a> Reader<'a> {
             Token::Scalar(_, span) => {
                 self.take(token)?;
                 let (text, end) = self.scalar(start, span)?;
-                (Shape::Scalar(tag + &text), end)
+                (Shape::Scalar(text), end)
             }
             Token::BlockMappingStart => (Shape::BlockMap, self.read_block_map(node)?),
             Token::BlockSequenceStart => {
@@ -90,8 +93,13 @@ impl<'a> Reader<'a> {
                 self.read_flow(node, token, Token::FlowMappingEnd)?,
             ),
             Token::FlowSequenceStart => (Shape::List, self.read_flow(node, token, Token::FlowSequenceEnd)?),
-            _ => (Shape::Scalar(tag), end),
+            _ => (Shape::Scalar(Rc::default()), end),
         };
+        match (tag, &mut shape) {
+            (Some(tag), Shape::Scalar(text)) => *text = format!("{tag} {text}").into(),
+            (Some(tag), _) => self.tree.set_tag(node, tag),
+            (None, _) => {}
+        }
         self.tree.finish(node, shape, end);
         self.anchors.extend(anchor.map(|name| (name, node)));
         Some(())
@@ -109,7 +117,7 @@ impl<'a> Reader<'a> {
     /// Returns the end of the list.
     fn read_block_items(&mut self, node: usize) -> Option<usize> {
         while let Some(dash) = self.take(Token::BlockEntry) {
-            let start = match self.peek()? {
+            let start = match self.peek() {
                 (Token::BlockEntry | Token::BlockEnd | Token::Key, _) => dash + 1,
                 (_, start) => start,
             };
@@ -129,11 +137,11 @@ impl<'a> Reader<'a> {
             if open == Token::FlowMappingStart {
                 self.read_field(node, false)?;
             } else {
-                let (_, start) = self.peek()?;
+                let (_, start) = self.peek();
                 let item = self.tree.add_item(node, start)?;
                 self.read_value(item, start, false)?;
             }
-            if self.peek()?.0 != close {
+            if self.peek().0 != close {
                 self.take(Token::FlowEntry)?;
             }
         }
@@ -141,17 +149,18 @@ impl<'a> Reader<'a> {
 
     fn read_field(&mut self, map: usize, is_in_block_map: bool) -> Option<()> {
         self.take(Token::Key)?;
-        let (token @ Token::Scalar(style, span), start) = self.peek()? else {
+        let (token @ Token::Scalar(style, span), start) = self.peek() else {
             return None;
         };
         self.take(token)?;
-        let (written, name_end) = self.scalar(start, span)?;
+        let name_end = self.byte_offset(span.end + usize::from(style != Style::Plain));
+        let written = &self.text[start..name_end];
         let name = match style {
             // In JSON that is labelled as YAML, a comment would become part of the next key.
             Style::Plain if written.starts_with("/*") && written.contains([' ', '"']) => return None,
-            Style::Plain => written,
-            Style::Single => self.slice(span).replace("''", "'"),
-            Style::Double => serde_json::from_str(&written).ok()?,
+            Style::Plain => Cow::Borrowed(written),
+            Style::Single => Cow::Owned(self.slice(span).replace("''", "'")),
+            Style::Double => Cow::Owned(serde_json::from_str(written).ok()?),
             Style::Long => return None,
         };
         let colon = self.take(Token::Value)?;
@@ -160,7 +169,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The text of the scalar at `start`, and its end.
-    fn scalar(&self, start: usize, span: Span) -> Option<(String, usize)> {
+    fn scalar(&self, start: usize, span: Span) -> Option<(Rc<str>, usize)> {
         let end = match self.text[start..].chars().next()? {
             '|' | '>' => return self.block_scalar(start, span),
             '"' | '\'' => self.byte_offset(span.end + 1),
@@ -170,7 +179,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The text of a block scalar has its indicators, its lines, and the final line breaks that belong to its value.
-    fn block_scalar(&self, start: usize, span: Span) -> Option<(String, usize)> {
+    fn block_scalar(&self, start: usize, span: Span) -> Option<(Rc<str>, usize)> {
         let indicators = self.text[start..].split(char::is_whitespace).next()?;
         let before_content = &self.text[start..self.byte_offset(span.begin)];
         let indent = before_content.len() - before_content.trim_end_matches(' ').len();
@@ -196,27 +205,32 @@ impl<'a> Reader<'a> {
         } else if !indicators.contains('-') && blanks.contains('\n') {
             text.push('\n');
         }
-        Some((text, end))
+        Some((text.into(), end))
     }
 
     /// The next token and its start.
-    fn peek(&mut self) -> Option<(Token, usize)> {
-        let (token, position) = self.scanner.peek().ok()?;
-        Some((token, self.byte_offset(position.offset)))
+    fn peek(&self) -> (Token, usize) {
+        match self.tokens.first() {
+            Some((token, offset)) => (*token, self.byte_offset(*offset)),
+            None => (Token::StreamEnd, self.text.len()),
+        }
     }
 
     /// Consumes the next token if it is the expected one, and returns its start.
     fn take(&mut self, expected: Token) -> Option<usize> {
-        let (_, start) = self.peek().filter(|(token, _)| *token == expected)?;
-        self.scanner.take().ok()?;
+        let (token, start) = self.peek();
+        if token != expected {
+            return None;
+        }
+        self.tokens = self.tokens.get(1..)?;
         Some(start)
     }
 
     fn byte_offset(&self, character: usize) -> usize {
-        self.byte_offsets
-            .get(character)
-            .copied()
-            .unwrap_or(self.text.len())
+        match &self.byte_offsets {
+            Some(offsets) => offsets.get(character).copied().unwrap_or(self.text.len()),
+            None => character.min(self.text.len()),
+        }
     }
 
     fn slice(&self, span: Span) -> &'a str {

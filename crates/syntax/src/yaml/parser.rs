@@ -1,10 +1,9 @@
 //! Checks the token order of a YAML document, its anchors, and that mapping keys are unique.
 
-use std::collections::HashSet;
-
 use super::SourcePosition;
 use super::scanner::{Scanner, Span, Style, Token};
 use crate::PositionedError;
+use crate::hash::HashSet;
 
 /// Maximum nesting depth. SnakeYAML rejects more than 50 levels.
 const DEPTH_MAX: usize = 1_000;
@@ -62,8 +61,8 @@ struct Mapping<'a> {
     is_merging: bool,
 }
 
-struct Parser<'a> {
-    scanner: Scanner<'a>,
+struct Parser<'s, 'a> {
+    scanner: &'s mut Scanner<'a>,
     states: Vec<State>,
     mappings: Vec<Mapping<'a>>,
     /// Number of open mappings whose `is_merging` is set.
@@ -74,14 +73,14 @@ struct Parser<'a> {
     handles: HashSet<&'a [char]>,
 }
 
-pub(super) fn check(chars: &[char]) -> Result<()> {
+pub(super) fn check(scanner: &mut Scanner<'_>) -> Result<()> {
     let mut parser = Parser {
-        scanner: Scanner::new(chars),
+        scanner,
         states: vec![State::FirstDocument],
         mappings: Vec::new(),
         merging: 0,
-        anchors: HashSet::new(),
-        handles: HashSet::new(),
+        anchors: HashSet::default(),
+        handles: HashSet::default(),
     };
     while let Some(state) = parser.states.pop() {
         parser.step(state)?;
@@ -89,7 +88,7 @@ pub(super) fn check(chars: &[char]) -> Result<()> {
     Ok(())
 }
 
-impl<'a> Parser<'a> {
+impl Parser<'_, '_> {
     fn step(&mut self, state: State) -> Result<()> {
         match state {
             State::FirstDocument => self.parse_first_document(),
@@ -434,11 +433,8 @@ impl<'a> Parser<'a> {
 fn may_be_non_string(text: &[char]) -> bool {
     const NON_STRING_KEYWORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
     let is = |word: &&str| {
-        let same = text
-            .iter()
-            .zip(word.chars())
-            .all(|(one, other)| one.eq_ignore_ascii_case(&other));
-        same && text.len() == word.len()
+        let mut pairs = text.iter().zip(word.chars());
+        text.len() == word.len() && pairs.all(|(one, other)| one.eq_ignore_ascii_case(&other))
     };
     text.first().is_none_or(|first| !first.is_alphabetic()) || NON_STRING_KEYWORDS.iter().any(is)
 }

@@ -110,6 +110,10 @@ pub(super) struct Scanner<'a> {
     /// Tokens that have not been consumed yet.
     tokens: VecDeque<(Token, SourcePosition)>,
     taken: usize,
+    /// The consumed tokens with their offsets; `None` if they are not recorded.
+    recorded: Option<Vec<(Token, usize)>>,
+    /// Whether no token can be inserted before the first one of `tokens` any more.
+    is_next_final: bool,
     is_done: bool,
     /// Number of open brackets.
     flow_level: usize,
@@ -177,6 +181,8 @@ impl<'a> Scanner<'a> {
             position: SourcePosition::default(),
             tokens: VecDeque::new(),
             taken: 0,
+            recorded: None,
+            is_next_final: false,
             is_done: false,
             flow_level: 0,
             indent: -1,
@@ -186,26 +192,52 @@ impl<'a> Scanner<'a> {
         }
     }
 
+    /// A scanner that records the tokens that are consumed.
+    pub(super) fn recording(chars: &'a [char]) -> Scanner<'a> {
+        Scanner {
+            recorded: Some(Vec::with_capacity(chars.len() / 4)),
+            ..Scanner::new(chars)
+        }
+    }
+
+    pub(super) fn into_recorded(self) -> Vec<(Token, usize)> {
+        self.recorded.unwrap_or_default()
+    }
+
     pub(super) fn span_chars(&self, span: Span) -> &'a [char] {
         self.chars.get(span.begin..span.end).unwrap_or_default()
     }
 
     /// Returns the next token and its position without consuming it. At the end of input, keeps returning the end
     /// token.
+    #[inline]
     pub(super) fn peek(&mut self) -> Result<(Token, SourcePosition)> {
-        while self.needs_more_tokens()? {
-            self.fetch_next_token()?;
+        if !self.is_next_final {
+            self.fetch_until_final()?;
         }
         Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.position)))
     }
 
     /// Consumes the next token.
+    #[inline]
     pub(super) fn take(&mut self) -> Result<(Token, SourcePosition)> {
         let next = self.peek()?;
         if self.tokens.pop_front().is_some() {
             self.taken += 1;
+            self.is_next_final = false;
+            if let Some(recorded) = &mut self.recorded {
+                recorded.push((next.0, next.1.offset));
+            }
         }
         Ok(next)
+    }
+
+    fn fetch_until_final(&mut self) -> Result<()> {
+        while self.needs_more_tokens()? {
+            self.fetch_next_token()?;
+        }
+        self.is_next_final = true;
+        Ok(())
     }
 
     /// Whether more input must be scanned: the next token is only final once it cannot start a simple key.
@@ -786,6 +818,8 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         let in_flow = self.flow_level > 0;
         loop {
+            // Most characters cannot end a scalar.
+            self.skip_while(|found| matches!(found, '-'..='9' | 'A'..='Z' | '_'..='z'));
             let found = self.peek_char(0);
             let next = self.peek_char(1);
             let is_colon =
@@ -868,11 +902,17 @@ impl<'a> Scanner<'a> {
         self.skip_while(|found| !is_end_of_line(found));
     }
 
+    /// Skips characters within the line. `wanted` must reject line breaks.
     fn skip_while(&mut self, wanted: impl Fn(char) -> bool) -> Span {
         let begin = self.at;
-        while self.peek_char(0) != END_OF_INPUT && wanted(self.peek_char(0)) {
-            self.advance_chars(1);
+        for &found in self.chars.get(begin..).unwrap_or_default() {
+            if found == END_OF_INPUT || !wanted(found) {
+                break;
+            }
+            self.at += 1;
+            self.position.column += usize::from(found != '\u{feff}');
         }
+        self.position.offset = self.at;
         Span { begin, end: self.at }
     }
 

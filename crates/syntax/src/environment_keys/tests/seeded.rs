@@ -47,7 +47,7 @@ fn scalars(format: Format) -> Vec<&'static str> {
 }
 
 fn random_tree(random: &mut StdRng, format: Format, depth: usize) -> Tree {
-    let mut names = ["10", "2", "a", "b"];
+    let mut names = ["10", "9", "a", "b"];
     names.shuffle(random);
     let names = &names[random.random_range(0..4)..];
     match random.random_range(0..if depth > 0 { 3 } else { 1 }) {
@@ -202,6 +202,7 @@ fn result_has_marked_values_of_target_and_all_else_of_source() {
         let context = format!("seed {seed}:\n{source}\n{target}");
         let unconfirmed = promote(Some(format), &source, &target, &MARKS);
         let hold_reason = has_new_keys.then_some(HoldReason::NoTargetValue);
+        let hold_reason = hold_reason.or((first_id == 2).then_some(HoldReason::NoSourceItem));
         assert_eq!(unconfirmed.content.err(), hold_reason, "{context}");
 
         let result = confirm(Some(format), &source, Some(&target), &MARKS, &["*"]).content;
@@ -239,7 +240,7 @@ fn unrelated_marked_trees_lose_no_value_of_target() {
                 .values
                 .into_iter();
             let values = values.filter(|value| db.covers(&value.key.path));
-            BTreeSet::from_iter(values.map(|value| (value.key.path, value.text)))
+            BTreeSet::from_iter(values.map(|value| (value.key.path.to_string(), value.text)))
         };
         let mut expected = db_values(&target);
         expected.extend(
