@@ -14,5 +14,10 @@
       <artifactId>jackson-dataformat-toml</artifactId>
       <version>2.17.2</version>
     </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot</artifactId>
+      <version>3.5.16</version>
+    </dependency>
   </dependencies>
 </project>
