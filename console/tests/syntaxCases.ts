@@ -39,7 +39,11 @@ async function promoted(
     await call('v1/cs/configs', { tenant, group: 'g', dataId: name, type, content: file[tenant] });
 
   const setMarks = (action: 'allow' | 'forbid'): Promise<string> =>
-    call('v3/console/rnacos/namespaces', { namespaceId: 'target', [action]: JSON.stringify(marks) }, 'PUT');
+    call(
+      'v3/console/rnacos/namespaces',
+      { namespaceId: 'target', [action]: JSON.stringify(marks), force: true },
+      'PUT',
+    );
   await setMarks('allow');
   const response = await call('v3/admin/rnacos/configs/promotion', {
     targetNamespaceId: 'target',

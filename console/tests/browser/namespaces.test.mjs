@@ -74,6 +74,9 @@ test('namespace settings are editable on a phone, and read-only for a reader', a
   await page.getByLabel('Red').check();
   await page.getByLabel('Key', { exact: true }).fill('db.url');
   await page.getByRole('button', { name: 'Add key' }).click();
+  await page.getByText(/matches no config key in namespace prod/).waitFor();
+  await page.getByRole('button', { name: 'Add anyway' }).click();
+  await page.getByRole('button', { name: 'Remove key db.url' }).waitFor();
   await page.getByRole('button', { name: 'Edit syntax check…' }).click();
   await page.getByRole('dialog').getByRole('combobox').selectOption('refuse');
   await confirm(page, 'Save');

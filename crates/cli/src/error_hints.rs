@@ -23,6 +23,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
         }
         Some(Reason::PermissionDenied) => "; ask an administrator for the permission",
         Some(Reason::VersionExists) => "; set a new version in the file",
+        Some(Reason::UnmatchedMark) => "; to add it anyway, pass --force",
         Some(Reason::CertificateRequired) => {
             "; the server requires a client certificate: specify one with --cert-file and --key-file"
         }

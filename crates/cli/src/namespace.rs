@@ -72,12 +72,13 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             id,
             add,
             remove,
+            force,
             server,
         } => {
             if add.is_empty() && remove.is_empty() {
                 crate::namespace_keys::list(reader(server, id).await?, id).await
             } else {
-                crate::namespace_keys::change(writer(server, id).await?, id, add, remove).await
+                crate::namespace_keys::change(writer(server, id).await?, id, add, remove, *force).await
             }
         }
         NamespaceCommand::Approvals {

@@ -23,6 +23,7 @@ pub(crate) async fn change(
     id: &str,
     added: &[String],
     removed: &[String],
+    force: bool,
 ) -> CommandResult {
     if let Some(key) = added.iter().find(|key| removed.contains(key)) {
         return Err(Failure::Failed(format!(
@@ -40,6 +41,7 @@ pub(crate) async fn change(
         colour: None,
         allow: Some(Text::new(json!(added))),
         forbid: Some(Text::new(json!(removed))),
+        force,
     };
     context
         .client

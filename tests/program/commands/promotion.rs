@@ -111,6 +111,28 @@ fn keys_are_marked_and_listed() {
 }
 
 #[test]
+fn mark_that_matches_no_key_must_be_forced() {
+    let server = TestServer::start();
+    server.write(
+        "shop",
+        "spring:\n  datasource:\n    password: x\n    jdbcUrl: y\n",
+    );
+    server.run_ok("config put shop.yaml shop -n prod");
+    server.run("namespace keys prod --add password").assert_exit(
+        1,
+        "such as spring.datasource.password; to add it anyway, pass --force",
+    );
+    assert_eq!(server.run_json("namespace keys prod"), json!([]));
+
+    server.run_ok("namespace keys prod --add password --force");
+    server.run_ok("namespace keys prod --add password --add spring.datasource.jdbc-url");
+    assert_eq!(
+        server.run_json("namespace keys prod"),
+        json!(["password", "spring.datasource.jdbc-url"])
+    );
+}
+
+#[test]
 fn promotion_holds_back_config_until_its_key_is_confirmed() {
     let server = server_with_marked_key("");
     server.run_ok("config put new.yaml test");

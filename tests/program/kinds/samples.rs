@@ -103,7 +103,7 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> SampleCrudRequests {
             "",
         ),
         K::SyntaxRule => http("PUT /v3/console/rnacos/syntax?namespaceId=NS&mode=warn", "", ""),
-        K::NamespaceSetting => http("PUT /v3/console/rnacos/namespaces?namespaceId=NS&allow=%5B%22NAME%22%5D", "", ""),
+        K::NamespaceSetting => http("PUT /v3/console/rnacos/namespaces?namespaceId=NS&allow=%5B%22NAME%22%5D&force=true", "", ""),
         K::Quota => http("POST /v3/admin/cs/capacity?namespaceId=NS&quota=7", "", ""),
         K::Switch => http("PUT /v1/ns/operator/switches?entry=masters&value=NAME", "GET /v1/ns/operator/switches", ""),
         // The webhook is disabled, so nothing is sent.

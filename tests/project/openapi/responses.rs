@@ -202,7 +202,7 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     api.call("getSyntaxRules", "").await;
     api.call(
         "updateNamespaceSettings",
-        r#"namespaceId=prod&colour=red&allow=["x"]&forbid=["y"]"#,
+        r#"namespaceId=prod&colour=red&allow=["x"]&forbid=["y"]&force=true"#,
     )
     .await;
     api.call("countNamespaceItems", "").await;

@@ -19,7 +19,11 @@ impl ReleaseFixture {
             config_change("prod", "shop.yaml", Some(PROD_CONTENT)),
         ]}))
         .await;
-        let marks = encode_form(&[("namespaceId", "prod"), ("allow", r#"["db.host", "unused"]"#)]);
+        let marks = encode_form(&[
+            ("namespaceId", "prod"),
+            ("allow", r#"["db.host", "unused"]"#),
+            ("force", "true"),
+        ]);
         site.send_admin_request("PUT", "/v3/console/rnacos/namespaces", &marks)
             .await;
         site

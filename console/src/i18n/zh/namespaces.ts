@@ -58,6 +58,7 @@ export const namespaces: Record<string, string> = {
   'No keys defined.': '暂无。',
   'Remove key {{key}}': '移除配置项 {{key}}',
   'Add key': '添加配置项',
+  'Add anyway': '仍然添加',
   'Syntax check': '语法检查',
   'Edit syntax check…': '修改检查方式…',
   'Other configs with syntax errors': '其他配置有语法错误时',

@@ -69,6 +69,9 @@ export const server: Record<string, string> = {
     '颜色 {1} 须为 red、orange、green、blue 或 purple',
   '{} must be a JSON array: {}': '{1} 不是 JSON 列表：{2}',
   "'{}' is a list: add each environment-specific key separately": '“{1}”是一个列表：请逐个添加环境专属配置项',
+  "'{}' matches no config key in namespace {}": '“{1}”与命名空间 {2} 中的任何配置项都不匹配',
+  "'{}' matches no config key in namespace {}; a mark is a full path, such as {}":
+    '“{1}”与命名空间 {2} 中的任何配置项都不匹配；标记须为完整路径，例如 {3}',
   "'{}' is not a config key: remove the spaces around it, and the separator at its end":
     '“{1}”不是配置项的键：请删除其前后的空格和末尾的分隔符',
   'an environment-specific config key must be 1 to {} bytes long': '键的长度须为 1 到 {1} 字节',

@@ -37,6 +37,13 @@ export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettin
   return namespaceId => settingsIn(data, namespaceId);
 }
 
-/** Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. */
-export const setEnvironmentKeys = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> =>
-  put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });
+/**
+ * Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. Without `force`, the
+ * server rejects a mark that matches no key.
+ */
+export const setEnvironmentKeys = (
+  namespaceId: string,
+  keys: string[],
+  may: boolean,
+  force?: boolean,
+): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys), force });

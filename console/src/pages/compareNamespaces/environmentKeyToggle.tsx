@@ -16,7 +16,8 @@ function useChoice(stages: string[]): [writable: string[], set: (keys: string[],
   const writable = stages.filter(id => rights.all('w', 'config', id));
   const set = async (keys: string[], may: boolean): Promise<void> => {
     try {
-      for (const id of writable) await setEnvironmentKeys(id, keys, may);
+      // The keys were chosen from configs, and are also meant for the environments that do not have them yet.
+      for (const id of writable) await setEnvironmentKeys(id, keys, may, true);
     } finally {
       await refresh();
     }

@@ -5,9 +5,9 @@ import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import type { Namespace } from '../../api/configTypes';
-import { put } from '../../api/requests';
+import { put, reasonOf } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
-import { sentence } from '../../lib/common/numberAndTimeFormat';
+import { messageOf, sentence } from '../../lib/common/numberAndTimeFormat';
 import {
   COLOURS,
   type Colour,
@@ -210,13 +210,25 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
   const attempt = useBackgroundAction();
   const refresh = useRefresh();
   const [enteredKey, setEnteredKey] = useState('');
-  const add = (event: FormEvent): void => {
-    event.preventDefault();
+  /** The mark that the server has rejected because it matches no key. */
+  const [unmatched, setUnmatched] = useState<{ key: string; why: string } | null>(null);
+  const add = (key: string, force: boolean): void => {
+    setUnmatched(null);
     void attempt(async () => {
-      await setEnvironmentKeys(namespaceId, [enteredKey.trim()], true);
+      try {
+        await setEnvironmentKeys(namespaceId, [key], true, force);
+      } catch (error) {
+        if (reasonOf(error) !== 'unmatched-mark') throw error;
+        setUnmatched({ key, why: messageOf(error) });
+        return;
+      }
       setEnteredKey('');
       await refresh();
     });
+  };
+  const submit = (event: FormEvent): void => {
+    event.preventDefault();
+    add(enteredKey.trim(), false);
   };
   return (
     <>
@@ -242,7 +254,7 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
         </ul>
       )}
       {canWrite && (
-        <form className="row" onSubmit={add}>
+        <form className="row" onSubmit={submit}>
           <input
             className="mono"
             size={24}
@@ -257,6 +269,14 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
             {t('Add key')}
           </button>
         </form>
+      )}
+      {unmatched && (
+        <div className="note warn" role="alert">
+          <p>{unmatched.why}</p>
+          <button type="button" className="button" onClick={() => add(unmatched.key, true)}>
+            {t('Add anyway')}
+          </button>
+        </div>
       )}
     </>
   );

@@ -213,6 +213,9 @@ pub(crate) enum NamespaceCommand {
         /// Remove a mark. Can be repeated.
         #[arg(long, value_name = "KEY")]
         remove: Vec<String>,
+        /// Add the marks even if no config of the namespace has such a key.
+        #[arg(long, requires = "add")]
+        force: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },

@@ -220,6 +220,8 @@ client_parameters! {
         Optional allow "allow": Option<JsonText<BTreeSet<String>>>,
         /// A JSON array of config keys that are no longer environment-specific.
         Optional forbid "forbid": Option<JsonText<BTreeSet<String>>>,
+        /// Marks the keys of `allow` even if no config has them.
+        Optional force "force": bool,
     }
 
     /// New syntax check rules of a namespace.

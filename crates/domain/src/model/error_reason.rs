@@ -46,6 +46,7 @@ reasons! {
     NameTaken "name-taken" "Another MCP server in the namespace has this name.";
     ListenersDenied "listeners-denied" "Current listeners of the config may not read a secret that the change refers to.";
     EnvironmentKeys "environment-keys" "A cloned or imported config is held back, because it would change environment-specific keys.";
+    UnmatchedMark "unmatched-mark" "A new environment-specific key matches no key of a config.";
     ImportInterrupted "import-interrupted" "A temporary error has stopped an import or a clone. The items that it has written remain.";
     NoLeader "no-leader" "A readiness probe has failed, and the node knows no leader.";
     RemoteUnreachable "remote-unreachable" "The address of a remote registry is invalid, or no registry responds there.";

@@ -36,6 +36,7 @@ async fn update_namespace_settings(
         colour: params.colour.as_deref().map(parse_colour).transpose()?,
         allowed: parse_key_list("allow", params.allow.as_deref())?,
         forbidden: parse_key_list("forbid", params.forbid.as_deref())?,
+        is_forced: params.force,
     };
     services
         .change_namespace_settings(&caller, &params.namespace, &change)

@@ -1,8 +1,13 @@
 //! Namespace settings, and the list that shows them together with syntax and approval rules.
 
-use std::collections::BTreeSet;
+mod new_marks;
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use self::new_marks::check_new_marks;
 use crate::access::{AccessRequirement, CallerPermissions};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::documents::{self, SettingsDocumentStore};
 use crate::service_layer::Services;
@@ -26,6 +31,8 @@ pub struct SettingsChange {
     pub allowed: BTreeSet<String>,
     /// Property keys that are no longer environment-specific.
     pub forbidden: BTreeSet<String>,
+    /// Whether `allowed` may have new marks that match no key.
+    pub is_forced: bool,
 }
 
 impl Services {
@@ -61,8 +68,8 @@ impl Services {
     /// replaces settings that cannot be parsed.
     ///
     /// # Errors
-    /// The caller does not have permission, the namespace does not exist, a limit is exceeded, or the Raft
-    /// write fails.
+    /// The caller does not have permission, the namespace does not exist, a new mark matches no key, a limit is
+    /// exceeded, or the Raft write fails.
     pub async fn change_namespace_settings(
         &self,
         caller: &Caller,
@@ -99,6 +106,11 @@ impl Services {
                 "'{key}' is not a config key: remove the spaces around it, and the separator at its end"
             )));
         }
+        // Too many marks are rejected below, without a search.
+        if !change.is_forced && change.allowed.len() <= ENVIRONMENT_SPECIFIC_KEYS_MAX {
+            self.check_marks_match(caller, namespace, &change.allowed).await?;
+        }
+
         let documents = self.settings_documents();
         let changed = documents.update::<Settings>(caller, namespace, |seen| {
             let mut settings = match documents::parse_document::<Settings>(seen) {
@@ -117,6 +129,26 @@ impl Services {
             Ok(Some(settings).filter(|settings| *settings != Settings::default()))
         });
         changed.await
+    }
+
+    /// A mark that is already stored is not checked, so that a repeated command still succeeds.
+    async fn check_marks_match(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        marks: &BTreeSet<String>,
+    ) -> Result<()> {
+        if marks.is_empty() {
+            return Ok(());
+        }
+        let stored = self.settings_documents().get::<Settings>(namespace)?;
+        let new_marks = marks - &stored.unwrap_or_default().may_differ;
+
+        let permissions = CallerPermissions::new(&self.access, caller.clone());
+        let visible = permissions.visibility_filter_or_empty(Kind::Config);
+        let state = Arc::clone(&self.configs.state);
+        let namespace = namespace.clone();
+        run_blocking(move || check_new_marks(&state, &visible, &namespace, new_marks)).await?
     }
 
     fn settings_documents(&self) -> SettingsDocumentStore {

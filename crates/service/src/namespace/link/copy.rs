@@ -59,6 +59,7 @@ impl Services {
         }
         let change = SettingsChange {
             allowed,
+            is_forced: true,
             ..SettingsChange::default()
         };
         self.change_namespace_settings(caller, id, &change).await
