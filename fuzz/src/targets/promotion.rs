@@ -5,7 +5,7 @@
 //! * A config is held back exactly if there are keys to confirm, and confirming those keys releases it.
 //! * Unless a key is confirmed as copied, the marked values are exactly those of the target.
 //! * Without a confirmation, every unmarked value is that of the source, except for tags and empty lists. They belong
-//! to   the target if all items of their list are marked.
+//!   to the target if all items of their list are marked.
 
 use syntax::Format;
 use syntax::environment_keys::{Confirmed, Content, Marks, merge};
