@@ -32,7 +32,7 @@ fn marked_target(content: &str) -> Target {
 
 fn confirming(copier: Copier, keys: &[&str]) -> Options {
     let confirmations = Confirmations {
-        copied: Marks::new(keys),
+        copied: Marks::new(keys.iter().copied()),
         kept: Marks::default(),
     };
     Options {

@@ -61,6 +61,15 @@ pub struct Confirmed<'a> {
     pub kept: &'a [&'a Marks],
 }
 
+impl Confirmed<'_> {
+    /// Whether a key of a [`Merged`] may follow the source. Its name can end with the number of its document.
+    pub fn copies(&self, name: &str) -> bool {
+        let path = name.split(" (").next().unwrap_or(name);
+        let is_in = |lists: &[&Marks]| lists.iter().any(|keys| keys.covers(name) || keys.covers(path));
+        is_in(self.copied) && !is_in(self.kept)
+    }
+}
+
 /// Why a config is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldReason {

@@ -21,7 +21,7 @@ pub fn read(text: &str) -> Result<BTreeMap<String, String>, SyntaxError> {
     let mut properties = BTreeMap::new();
     for line in logical_lines(text) {
         let (key, value) = split_key_and_value(&line);
-        properties.insert(unescape(key), unescape(value));
+        properties.insert(unescape(key).into_owned(), unescape(value).into_owned());
     }
     Ok(properties)
 }

@@ -53,7 +53,6 @@ pub(super) async fn restore_configs(
     );
     let options = PlanOptions {
         message: &message,
-        prune: None,
         release_options: &command.approval.release_mode(command.dry_run),
         yes: command.yes,
     };

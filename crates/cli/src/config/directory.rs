@@ -50,7 +50,6 @@ pub(super) async fn push(
     let plan = PushPlan::build(&mut context, &namespace, source, release_options).await?;
     let plan_options = PlanOptions {
         message,
-        prune: options.prune.then_some(&options.excluded),
         release_options,
         yes: options.yes,
     };
@@ -100,7 +99,6 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
     };
     let options = PlanOptions {
         message: "",
-        prune: None,
         release_options: &release_options,
         yes: true,
     };

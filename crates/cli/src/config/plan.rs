@@ -119,9 +119,6 @@ impl DesiredConfig {
 #[derive(Clone, Copy)]
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
-    /// If set, server configs that are not being published are deleted, except those that these patterns skip or
-    /// that cannot be stored in a directory.
-    pub(crate) prune: Option<&'a ExcludePatterns>,
     pub(crate) release_options: &'a ReleaseOptions,
     pub(crate) yes: bool,
 }
@@ -201,13 +198,14 @@ impl PublishPlan {
         context: &mut Context,
         namespace: &str,
         desired_configs: Vec<DesiredConfig>,
-        prune: Option<&ExcludePatterns>,
         at_ms: Option<i64>,
     ) -> Result<PublishPlan, Failure> {
         let server_configs = context.client.configs_with_attributes(namespace).await?;
-        PublishPlan::from_listing(context, namespace, server_configs, desired_configs, prune, at_ms).await
+        PublishPlan::from_listing(context, namespace, server_configs, desired_configs, None, at_ms).await
     }
 
+    /// With `prune`, the server configs that are not desired are deleted, except those that its patterns skip, and those
+    /// that a directory cannot store.
     async fn from_listing(
         context: &mut Context,
         namespace: &str,
@@ -567,7 +565,7 @@ pub(crate) async fn revert_release(
     revert_plan: RevertPlan,
     options: PlanOptions<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None, None).await?;
+    let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None).await?;
     plan.plan_deletions(&mut context, namespace, revert_plan.to_delete)
         .await?;
     plan.skipped.extend(revert_plan.skipped);

@@ -41,7 +41,6 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
     let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
     let options = PlanOptions {
         message: &message,
-        prune: None,
         release_options: &command.route.release_mode(),
         yes: command.yes,
     };

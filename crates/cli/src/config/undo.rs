@@ -192,7 +192,6 @@ async fn undo_by_message(
     let message = format!("undo: {message}");
     let options = PlanOptions {
         message: &message,
-        prune: None,
         release_options: &command.route.release_mode(),
         yes: command.yes,
     };

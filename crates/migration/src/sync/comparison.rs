@@ -209,10 +209,9 @@ impl Comparison {
                 .filter(|note| !note.is_empty()),
         );
         ItemImportResult {
-            outcome: result.outcome,
             why: notes.join("; "),
             is_newer,
-            reason: result.reason,
+            ..result
         }
     }
 

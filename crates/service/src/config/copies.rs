@@ -174,7 +174,10 @@ pub async fn plan_copy(
     let target = TargetReader::new(configs, caller, options.copier).read(&incoming, key)?;
     let may_read = || {
         let resource = Resource::config(&target.key);
-        configs.releases.check_permission(caller, resource, Action::Read).is_ok()
+        configs
+            .releases
+            .check_permission(caller, resource, Action::Read)
+            .is_ok()
     };
     let has_marks = !target.marks.is_empty();
     // Whether a file is held back would reveal the marked values.

@@ -88,7 +88,9 @@ pub(crate) fn search_namespace(
     namespace: &NamespaceId,
 ) {
     if !search.is_complete() {
-        state.for_each(&Query::all(namespace.clone()), visible, |entry| search_config(search, &entry));
+        state.for_each(&Query::all(namespace.clone()), visible, |entry| {
+            search_config(search, &entry)
+        });
     }
 }
 

@@ -195,12 +195,24 @@ fn readable_marking_namespaces(
 
 /// Names the marks that match no key in the namespaces to which they apply. A mark that only this selection does not
 /// have is no mistake.
-fn unmatched_mark_warnings(configs: &Configs, namespaces: &BTreeSet<NamespaceId>, plan: &PromotionPlan) -> Vec<String> {
+fn unmatched_mark_warnings(
+    configs: &Configs,
+    namespaces: &BTreeSet<NamespaceId>,
+    plan: &PromotionPlan,
+) -> Vec<String> {
     let matched = BTreeSet::from_iter(plan.items.iter().flat_map(|item| &item.matched_marks));
-    let others = plan.environment_keys.iter().filter(|mark| !matched.contains(mark));
+    let others = plan
+        .environment_keys
+        .iter()
+        .filter(|mark| !matched.contains(mark));
     let mut search = MarkSearch::new(Marks::new(others));
     for namespace in namespaces {
-        search_namespace(&mut search, &configs.state, &VisibilityFilter::allow_all(), namespace);
+        search_namespace(
+            &mut search,
+            &configs.state,
+            &VisibilityFilter::allow_all(),
+            namespace,
+        );
     }
 
     // The keys that the search suggests may be those of configs that the caller cannot read.

@@ -56,7 +56,8 @@ impl Marks {
         !self.matching(key).is_empty()
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether there are no marks.
+    pub fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
 

@@ -37,7 +37,7 @@ pub(crate) async fn publish_copies(
     let mut plan = PublishPlan::default();
     if !entry_configs.is_empty() {
         let at_ms = options.release_options.at_ms;
-        plan = PublishPlan::build(&mut context, namespace, entry_configs, None, at_ms).await?;
+        plan = PublishPlan::build(&mut context, namespace, entry_configs, at_ms).await?;
     }
     let is_reviewed = options.release_options.is_dry_run || context.json || context.asks_first(options.yes);
     let detail = if is_reviewed {

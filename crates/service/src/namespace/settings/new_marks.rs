@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use crate::config::marks::{search_config, search_namespace};
 use domain::access::{Resource, VisibilityFilter};
-use domain::config::{Entry, Query};
+use domain::config::Query;
 use domain::model::{NamespaceId, Reason};
 use domain::state::Reader;
 use engine::error::{Error, Result};
-use syntax::Format;
-use syntax::environment_keys::{Content, MarkSearch, Marks};
+use syntax::environment_keys::{MarkSearch, Marks};
 
 /// Searches the configs to which the marks of a namespace apply: its own, and those of its ancestors and descendants.
 /// Only the configs that the caller may read count, so the result reveals nothing about the others. This parses
@@ -45,9 +45,7 @@ pub(super) fn check_new_marks(
     let mut linked = links.descendants(namespace.as_str());
     linked.extend(links.ancestors(namespace.as_str()).cloned());
     for other in linked {
-        state.for_each(&Query::all(other), visible, |entry| {
-            search_config(&mut search, &entry);
-        });
+        search_namespace(&mut search, state, visible, &other);
     }
 
     let Some((mark, full_keys)) = search.into_unmatched().into_iter().next() else {
@@ -63,14 +61,4 @@ pub(super) fn check_new_marks(
         )
     };
     Err(Error::rejected(Reason::UnmatchedMark, text))
-}
-
-fn search_config(search: &mut MarkSearch, entry: &Entry) {
-    if !search.is_complete() {
-        search.visit(Content {
-            format: Format::for_config(entry.attributes.kind, entry.key.data_id()),
-            text: &entry.text(),
-            is_encrypted: !entry.attributes.encrypted_data_key.is_empty(),
-        });
-    }
 }
