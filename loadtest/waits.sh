@@ -5,10 +5,11 @@
 # and "sys") if other programs run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-changed=crates/http/src/config/v1.rs
+# A handler, a setting, and a file of the sync.
+changed_files=(crates/http/src/config/v1.rs crates/settings/src/definitions.rs crates/sync/src/follow.rs)
 scratch=$(mktemp -d)
-cp "$changed" "$scratch/kept"
-trap 'cp "$scratch/kept" "$changed"; rm -rf "$scratch"' EXIT
+tar -cf "$scratch/kept.tar" "${changed_files[@]}"
+trap 'tar -xmf "$scratch/kept.tar"; rm -rf "$scratch"' EXIT
 
 measure() {
   local name=$1
@@ -29,7 +30,9 @@ for step in 'check' 'build' 'test --workspace --no-run'; do
   # A build without the change comes first, so that each step starts from the same state.
   # shellcheck disable=SC2086 # The words of a step are its arguments.
   cargo $step >/dev/null 2>&1
-  sed -i '1s/$/ /' "$changed"
-  # shellcheck disable=SC2086
-  measure "after a changed line in $changed, cargo $step" cargo $step
+  for changed in "${changed_files[@]}"; do
+    sed -i '1s/$/ /' "$changed"
+    # shellcheck disable=SC2086
+    measure "after a changed line in $changed, cargo $step" cargo $step
+  done
 done

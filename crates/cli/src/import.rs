@@ -65,6 +65,13 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     {
         let source = migration::archive::source_namespace(file);
         crate::namespace_keys::check_copy(&mut context, source.as_ref(), namespace, "").await?;
+        if migration::archive::has_foreign_dubbo_configs(file, namespace) {
+            return Err(Failure::Failed(
+                "nothing was changed: the file has Dubbo's mappings or metadata of another namespace, and a node of 0.9 \
+                 would import them; upgrade the node, or use its command line"
+                    .to_owned(),
+            ));
+        }
     }
     if !context.forces_namespace {
         origin.check_namespaces(&filter).await?;

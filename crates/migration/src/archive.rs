@@ -7,6 +7,7 @@ use std::path::Path;
 use domain::ai::entries::restore_agent_tag;
 use domain::ai::entry_copy::{EntryCopy, HeldConfigs};
 use domain::ai::mcp::relocate_config_content;
+use domain::application_data::ApplicationData;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
 
@@ -101,8 +102,26 @@ pub fn read_archive(
 
 /// The namespace from which an archive was exported. `None` if it names none, or if [`read_archive`] would reject it.
 pub fn source_namespace(path: &Path) -> Option<NamespaceId> {
-    let archive = Archive::open(Box::new(File::open(path).ok()?)).ok()?;
-    archive.namespace().cloned()
+    open(path)?.namespace().cloned()
+}
+
+/// Whether an archive has Dubbo's mappings or metadata, and names another namespace than `target`.
+pub fn has_foreign_dubbo_configs(path: &Path, target: &str) -> bool {
+    let Some(archive) = open(path) else {
+        return false;
+    };
+    let is_of_dubbo = |about: &ConfigDescriptor| {
+        let data = ApplicationData::of_name(&about.group, &about.data_id);
+        data.is_some_and(|data| data != ApplicationData::AiEntry)
+    };
+    let is_foreign = archive
+        .namespace()
+        .is_some_and(|source| *source != NamespaceId::new(target));
+    is_foreign && archive.configs().iter().any(|(_, about)| is_of_dubbo(about))
+}
+
+fn open(path: &Path) -> Option<Archive> {
+    Archive::open(Box::new(File::open(path).ok()?)).ok()
 }
 
 /// The configs of the MCP servers and agents that describe what runs in another namespace.

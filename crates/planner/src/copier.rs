@@ -12,6 +12,8 @@ pub enum Copier {
     Promotion {
         /// Whether existing configs also get the description, the tags and similar attributes.
         with_attributes: bool,
+        /// Whether the copies get the suffix of another environment.
+        maps_suffix: bool,
     },
     /// A clone with the routes of Nacos.
     NacosClone,
@@ -46,12 +48,20 @@ impl Copier {
     /// The namespaces whose marks apply, together with those of their ancestors and descendants. `source` is `None` if
     /// it is unknown.
     pub fn marking_namespaces(self, source: Option<&NamespaceId>, target: &NamespaceId) -> Vec<NamespaceId> {
-        if source == Some(target) {
+        let stays_in_environment = match self {
+            // The ID in a zip file may be that of a namespace in another cluster.
+            Copier::ZipImport
+            | Copier::Promotion {
+                maps_suffix: true, ..
+            } => false,
+            _ => source == Some(target),
+        };
+        if stays_in_environment {
             return Vec::new();
         }
         match self.marked_values() {
             MarkedValues::Keep => source.into_iter().chain([target]).cloned().collect(),
-            // A file may come from another cluster, in which the same ID is another namespace.
+            // The source of a file need not exist here, or may be another namespace by now.
             MarkedValues::Hold => vec![target.clone()],
             MarkedValues::Copy => Vec::new(),
         }
@@ -62,6 +72,7 @@ impl Copier {
         match self {
             Copier::Promotion {
                 with_attributes: false,
+                ..
             } => &OptionalAttribute::ALL,
             // As in Nacos.
             Copier::NacosClone => &[OptionalAttribute::ConfigTags],

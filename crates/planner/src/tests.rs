@@ -9,6 +9,7 @@ use syntax::environment_keys::Marks;
 
 const PROMOTION: Copier = Copier::Promotion {
     with_attributes: true,
+    maps_suffix: false,
 };
 
 fn key(namespace: &str) -> ConfigKey {
@@ -60,13 +61,18 @@ fn file_is_copied_unedited_only_if_each_differing_marked_key_is_confirmed() {
 }
 
 #[test]
-fn unknown_source_counts_as_another_namespace() {
+fn marks_apply_unless_a_copy_is_known_to_stay_in_its_environment() {
     let prod = NamespaceId::new("prod");
-    assert_eq!(
-        Copier::ZipImport.marking_namespaces(None, &prod),
-        std::slice::from_ref(&prod)
-    );
-    assert_eq!(Copier::ZipImport.marking_namespaces(Some(&prod), &prod), []);
+    let has_marks = |copier: Copier, source| copier.marking_namespaces(source, &prod).contains(&prod);
+    let mapping = Copier::Promotion {
+        with_attributes: true,
+        maps_suffix: true,
+    };
+    assert!(has_marks(Copier::ZipImport, None));
+    assert!(has_marks(Copier::ZipImport, Some(&prod)));
+    assert!(has_marks(mapping, Some(&prod)));
+    assert!(!has_marks(PROMOTION, Some(&prod)));
+    assert!(!has_marks(Copier::Restore, Some(&prod)));
 }
 
 #[test]

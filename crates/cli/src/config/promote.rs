@@ -140,6 +140,7 @@ async fn plan_without_server(
     }
     let copier = Copier::Promotion {
         with_attributes: true,
+        maps_suffix: command.map_suffix.is_some(),
     };
     plan_locally(context, to, copies, &copier.into(), None).await
 }

@@ -87,7 +87,7 @@ features! {
     AuditFacts = 10, "The audit log stores approvers, emergencies, verified addresses and new approval rules as fields; a proposal can be published in an emergency";
     KeptDescriptions = 10, "A publish without `desc` keeps the description";
     LongGrayNames = 10, "The name of a gray version can have 128 characters in 255 bytes, instead of 128 bytes";
-    PlannedMarks = 10, "The release of a planned copy fails if the environment-specific keys have changed since the plan";
+    PlannedMarks = 10, "A new environment-specific key must match a key, and a planned copy is not released if these keys have changed";
 }
 
 impl Feature {

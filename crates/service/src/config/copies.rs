@@ -9,7 +9,7 @@ use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use domain::access::{Action, Resource};
-use domain::api::promotion::{BaseMarks, PromotionItem, PromotionReason};
+use domain::api::promotion::{BaseMarks, PromotionAction, PromotionItem, PromotionReason};
 use domain::config::VersionSelector;
 use domain::config::batch::BatchStepOperation;
 use domain::model::{ConfigKey, NamespaceId, Reason};
@@ -172,26 +172,24 @@ pub async fn plan_copy(
     options: &Options,
 ) -> Result<PlannedCopy> {
     let target = TargetReader::new(configs, caller, options.copier).read(&incoming, key)?;
+    let has_marks = !target.marks.is_empty();
+    let is_dry_run = caller.release_options.is_dry_run;
+    let resource = Resource::config(&target.key);
     let may_read = || {
-        let resource = Resource::config(&target.key);
         configs
             .releases
             .check_permission(caller, resource, Action::Read)
             .is_ok()
     };
-    let has_marks = !target.marks.is_empty();
-    // Whether a file is held back would reveal the marked values.
-    let is_hidden = has_marks && options.copier == Copier::ZipImport && !may_read();
-    if is_hidden {
-        let plan = plan_without_access(&incoming, &target.key, options);
-        let diff = String::new();
-        return Ok(PlannedCopy { plan, target, diff });
-    }
+    let is_hidden = (has_marks || is_dry_run) && !may_read();
+    let shows_diff = is_dry_run && !is_hidden;
 
-    let shows_diff = caller.release_options.is_dry_run && may_read();
     let options = options.clone();
     let plan = move || {
-        let plan = plan_config(&incoming, &target, &options);
+        let mut plan = plan_config(&incoming, &target, &options);
+        if is_hidden && reveals_target(&plan.item, &target, options.copier) {
+            plan = plan_without_access(&incoming, &target.key, &options);
+        }
         let diff = if shows_diff {
             plan.shortened_diff(&target)
         } else {
@@ -204,6 +202,13 @@ pub async fn plan_copy(
     } else {
         Ok(plan())
     }
+}
+
+/// Whether a plan tells something about marked values of the target. A file is accepted only if it has the same ones.
+fn reveals_target(item: &PromotionItem, target: &Target, copier: Copier) -> bool {
+    let has_values = target.stored.is_some() || target.inherited.is_some();
+    let is_telling = copier == Copier::ZipImport || item.action == PromotionAction::Hold;
+    has_values && is_telling && !item.matched_marks.is_empty()
 }
 
 /// The error for a config that is held back in the namespace `target`.

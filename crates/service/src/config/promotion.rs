@@ -14,7 +14,7 @@ use super::copies::confirmations;
 use super::marks::search_namespace;
 use super::{Configs, RawConfigName};
 use crate::access::CallerPermissions;
-use domain::access::VisibilityFilter;
+use domain::access::Kind;
 use domain::ai::entries::EntryPart;
 use domain::api::promotion::{
     PromotionEntry, PromotionItem, PromotionPlan, PromotionReason, PromotionRequest, RestoreRequest,
@@ -39,10 +39,12 @@ pub fn plan_promotion(
     request: &PromotionRequest,
 ) -> Result<PromotionPlan> {
     let page = configs.select_for_promotion(permissions, request, PAGE_CONFIGS_MAX)?;
+    let copier = Copier::Promotion {
+        with_attributes: request.with_attributes,
+        maps_suffix: request.map_suffix.is_some(),
+    };
     let options = Options {
-        copier: Copier::Promotion {
-            with_attributes: request.with_attributes,
-        },
+        copier,
         only_new: request.only_new,
         confirmations: vec![confirmations(&request.confirmed_keys, &request.kept_keys)?],
     };
@@ -68,10 +70,17 @@ pub fn plan_promotion(
 
     let target = NamespaceId::new(&request.target_namespace_id);
     let mut sources = BTreeSet::from_iter(page.configs.iter().map(|selected| selected.source.namespace_id()));
-    let marking = readable_marking_namespaces(configs, permissions, &sources, &target);
-    plan.environment_keys = Vec::from_iter(configs.marked_keys(marking.iter().cloned())?);
+    let marking = sources
+        .iter()
+        .flat_map(|source| copier.marking_namespaces(Some(source), &target));
+    let marking =
+        BTreeSet::from_iter(marking.flat_map(|namespace| configs.with_linked_namespaces(&namespace)));
+    let readable = marking
+        .iter()
+        .filter(|namespace| permissions.can_read_namespace(namespace));
+    plan.environment_keys = Vec::from_iter(configs.marked_keys(readable.cloned())?);
     if request.cursor.is_none() {
-        plan.warnings = unmatched_mark_warnings(configs, &marking, &plan);
+        plan.warnings = unmatched_mark_warnings(configs, permissions, &marking, &plan);
     }
 
     // A child without configs of its own has no items.
@@ -174,32 +183,15 @@ fn counterpart(configs: &Configs, planner: &PagePlanner<'_>, selected: &Selected
     })
 }
 
-/// The namespaces whose marks apply to the promotion, as far as the caller may read them.
-fn readable_marking_namespaces(
-    configs: &Configs,
-    permissions: &CallerPermissions,
-    sources: &BTreeSet<NamespaceId>,
-    target: &NamespaceId,
-) -> BTreeSet<NamespaceId> {
-    let copier = Copier::Promotion {
-        with_attributes: false,
-    };
-    let marking = sources
-        .iter()
-        .flat_map(|source| copier.marking_namespaces(Some(source), target));
-    let linked = marking.flat_map(|namespace| configs.with_linked_namespaces(&namespace));
-    linked
-        .filter(|namespace| permissions.can_read_namespace(namespace))
-        .collect()
-}
-
-/// Names the marks that match no key in the namespaces to which they apply. A mark that only this selection does not
-/// have is no mistake.
+/// Names the marks that match no key in the configs to which they apply, as far as the caller may read those. A mark
+/// that only this selection does not have is no mistake.
 fn unmatched_mark_warnings(
     configs: &Configs,
+    permissions: &CallerPermissions,
     namespaces: &BTreeSet<NamespaceId>,
     plan: &PromotionPlan,
 ) -> Vec<String> {
+    let visible = permissions.visibility_filter_or_empty(Kind::Config);
     let matched = BTreeSet::from_iter(plan.items.iter().flat_map(|item| &item.matched_marks));
     let others = plan
         .environment_keys
@@ -207,15 +199,9 @@ fn unmatched_mark_warnings(
         .filter(|mark| !matched.contains(mark));
     let mut search = MarkSearch::new(Marks::new(others));
     for namespace in namespaces {
-        search_namespace(
-            &mut search,
-            &configs.state,
-            &VisibilityFilter::allow_all(),
-            namespace,
-        );
+        search_namespace(&mut search, &configs.state, &visible, namespace);
     }
 
-    // The keys that the search suggests may be those of configs that the caller cannot read.
     let warnings = search.into_unmatched().into_iter().map(|(mark, _)| {
         format!(
             "the environment-specific key {mark} matches no key, so it protects nothing; a mark is a full path, such as \

@@ -15,6 +15,7 @@ use domain::access::{Action, Kind, Resource};
 pub use domain::api::configs::NamespaceSettingsView;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};
+use domain::state::Feature;
 use domain::syntax;
 use engine::error::{Error, Result};
 
@@ -107,7 +108,8 @@ impl Services {
             )));
         }
         // Too many marks are rejected below, without a search.
-        if !change.is_forced && change.allowed.len() <= ENVIRONMENT_SPECIFIC_KEYS_MAX {
+        let is_checked = !change.is_forced && self.configs.state.has_feature(Feature::PlannedMarks);
+        if is_checked && change.allowed.len() <= ENVIRONMENT_SPECIFIC_KEYS_MAX {
             self.check_marks_match(caller, namespace, &change.allowed).await?;
         }
 

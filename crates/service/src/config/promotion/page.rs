@@ -79,7 +79,8 @@ impl<'a> PagePlanner<'a> {
         let mut item = plan_config(incoming, &target, &options).into_item(&target);
         if item.action != PromotionAction::Skip {
             let stored_bytes = target.stored.map_or(0, |stored| stored.content.len());
-            self.content_bytes += incoming.version.content.len() + stored_bytes;
+            let result_bytes = item.change.as_ref().map_or(0, |change| change.content.len());
+            self.content_bytes += incoming.version.content.len().max(result_bytes) + stored_bytes;
         }
 
         if let Some(before) = &mut item.before {
