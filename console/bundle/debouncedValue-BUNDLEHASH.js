@@ -1,1 +1,1 @@
-import{__toESM as e,require_react as t}from"./index-BUNDLEHASH.js";var n=e(t(),1);function r(e,t){let[r,i]=n.useState(e);return n.useEffect(()=>{let n=setTimeout(()=>i(e),t);return()=>clearTimeout(n)},[e,t]),r}export{r as useDebounced};
+import{__toESM as e}from"./rolldown-runtime-BUNDLEHASH.js";import{require_react as t}from"./index-BUNDLEHASH.js";var n=e(t(),1);function r(e,t){let[r,i]=n.useState(e);return n.useEffect(()=>{let n=setTimeout(()=>i(e),t);return()=>clearTimeout(n)},[e,t]),r}export{r as useDebounced};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use similar::TextDiff;
 
 use crate::{ConfigPlan, Target};
+use domain::config::attribute_values;
 
 /// Number of unchanged lines around a change, as in `diff -u`.
 pub const CONTEXT_LINES: usize = 3;
@@ -41,6 +42,17 @@ pub fn labeled_diff(
 }
 
 impl ConfigPlan {
+    /// The attributes of the stored version that the copy changes, with their names in a publish request.
+    pub fn changed_attributes(&self, target: &Target) -> Vec<&'static str> {
+        let (Some(stored), Some(result)) = (&target.stored, &self.result) else {
+            return Vec::new();
+        };
+        let before = attribute_values(&stored.attributes, None);
+        let after = attribute_values(&result.attributes, None);
+        let changed = after.into_iter().filter(|attribute| !before.contains(attribute));
+        changed.map(|(name, _)| name).collect()
+    }
+
     /// The diff from the stored content to the result, for a response that has no room for both contents.
     pub fn shortened_diff(&self, target: &Target) -> String {
         let Some(result) = &self.result else {

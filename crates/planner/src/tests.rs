@@ -124,8 +124,10 @@ fn change_names_the_attributes_that_it_removes() {
         cleared: OptionalAttribute::ALL.to_vec(),
         ..incoming("a: 1\n")
     };
-    let item = plan_config(&restored, &target, &Copier::Restore.into()).into_item(&target);
-    let change = item.change.expect("a change");
+    let plan = plan_config(&restored, &target, &Copier::Restore.into());
+    assert_eq!(plan.changed_attributes(&target), ["desc"]);
+
+    let change = plan.into_item(&target).change.expect("a change");
     assert_eq!(change.attributes.desc.as_deref(), Some(""));
     assert_eq!(change.base_attributes["desc"], "ours");
 }

@@ -409,12 +409,20 @@ async fn import_route_shows_diffs_only_to_readers_in_a_dry_run() {
     );
 
     let writer = site.add_user("writer", "prod:*:*", "w").await;
-    let planned = import(&writer, &[dry_run, confirmed]).await;
+    // Whether the file is accepted would reveal the marked value.
+    let hidden = import(&writer, &[dry_run, confirmed]).await;
+    assert_eq!(hidden["failData"][0]["reason"], "permission-denied", "{hidden}");
+    assert!(!hidden.to_string().contains("host"), "{hidden}");
+
+    let unmarked = encode_form(&[("namespaceId", "prod"), ("forbid", r#"["db.host"]"#)]);
+    site.send_admin_request("PUT", "/v3/console/rnacos/namespaces", &unmarked)
+        .await;
+    let planned = import(&writer, &[dry_run]).await;
     let without_diff = json!({"dataId": "shop.yaml", "group": "g", "message": "overwrite"});
     assert_eq!(planned["plannedData"], json!([without_diff]));
     assert_eq!(site.content("prod", "shop.yaml").await, PROD_CONTENT);
 
-    let written = import(&site.admin, &[confirmed]).await;
+    let written = import(&site.admin, &[]).await;
     assert_eq!(written, json!({"succCount": 1, "skipCount": 0}));
     assert_eq!(site.content("prod", "shop.yaml").await, TEST_CONTENT);
 }

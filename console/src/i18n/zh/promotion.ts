@@ -63,6 +63,7 @@ export const promotion: Record<string, string> = {
     '生成计划之后，目标或环境专属配置项发生了变化，因此未发布任何内容。请查看新的计划。',
   'Configs that would change environment-specific keys are held back. To confirm such keys, use this command:':
     '会修改环境专属配置项的配置暂不发布。如需确认这些配置项，请使用以下命令：',
+  'Changed attributes: {{names}}': '变更的属性：{{names}}',
   'No diff: the content is the same, you cannot read the config, or there are too many changes to show.':
     '没有可显示的差异：内容相同、你无权读取此配置，或变更过多。',
   'This diff is shortened or outdated, so its passwords cannot be masked.':

@@ -7,7 +7,7 @@ import { ApiError } from '../../api/requests';
 import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { lazyComponent } from '../../lib/browser/lazyImport';
-import { punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { ReviewedOverwrites } from '../../lib/configs/reviewedOverwrites';
 import { revealed } from '../../lib/text/invisibleChars';
 import { FormDialog } from '../../ui/dialogs';
@@ -95,6 +95,9 @@ function Outcome({ done, planned, namespaceId, exclusions }: OutcomeProps) {
       <>
         {mayOverwrite && exclusions && <ExclusionButton item={item} exclusions={exclusions} />}
         {item.diff && <CollapsedDiff item={item} diff={item.diff} namespaceId={namespaceId} />}
+        {item.changedAttributes && (
+          <p className="second">{t('Changed attributes: {{names}}', { names: joinList(item.changedAttributes) })}</p>
+        )}
         {mayOverwrite && !item.diff && (
           <p className="second">
             {t('No diff: the content is the same, you cannot read the config, or there are too many changes to show.')}

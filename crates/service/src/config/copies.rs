@@ -157,7 +157,16 @@ pub struct PlannedCopy {
     /// What the plan is based on.
     pub target: Target,
     /// Only in a dry run, and only if the caller may read the target.
+    pub preview: CopyPreview,
+}
+
+/// What a copy changes in the stored config.
+#[derive(Debug, Default)]
+pub struct CopyPreview {
+    /// The diff of the content. A long one is shortened.
     pub diff: String,
+    /// The names of the changed attributes.
+    pub attributes: Vec<&'static str>,
 }
 
 /// Plans the copy of one config to `key`.
@@ -190,12 +199,16 @@ pub async fn plan_copy(
         if is_hidden && reveals_target(&plan.item, &target, options.copier) {
             plan = plan_without_access(&incoming, &target.key, &options);
         }
-        let diff = if shows_diff {
-            plan.shortened_diff(&target)
-        } else {
-            String::new()
-        };
-        PlannedCopy { plan, target, diff }
+        let mut preview = CopyPreview::default();
+        if shows_diff {
+            preview.diff = plan.shortened_diff(&target);
+            preview.attributes = plan.changed_attributes(&target);
+        }
+        PlannedCopy {
+            plan,
+            target,
+            preview,
+        }
     };
     if has_marks || shows_diff {
         run_blocking(plan).await

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use super::copies::{PlannedCopy, TargetReader, hold_error, plan_copy};
+use super::copies::{CopyPreview, PlannedCopy, TargetReader, hold_error, plan_copy};
 use super::export::archive_metadata;
 use super::{ConfigWrite, Configs};
 use crate::base::blocking::run_blocking;
@@ -118,6 +118,9 @@ pub struct ImportItem {
     /// has at most 8 MiB of them.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub diff: String,
+    /// In a dry run, the attributes of an existing config that change, if the user may read it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed_attributes: Vec<&'static str>,
 }
 
 /// Result of an import.
@@ -146,12 +149,13 @@ pub struct TransferResult {
 }
 
 impl TransferResult {
-    fn add_planned(&mut self, about: &ConfigDescriptor, what: &str, diff: String) {
+    fn add_planned(&mut self, about: &ConfigDescriptor, what: &str, preview: CopyPreview) {
         let mut item = import_item(about, Some(what.to_owned()));
         if self.diff_bytes < RESULT_DIFF_BYTES {
-            self.diff_bytes += diff.len();
-            item.diff = diff;
+            self.diff_bytes += preview.diff.len();
+            item.diff = preview.diff;
         }
+        item.changed_attributes = preview.attributes;
         self.planned.push(item);
     }
 }
@@ -165,11 +169,11 @@ enum ItemOutcome {
     Written(Option<String>),
     Planned {
         what: &'static str,
-        diff: String,
+        preview: CopyPreview,
         warning: Option<String>,
     },
-    /// The config will be added to the proposal instead of being written. It comes with its diff.
-    Proposed(ValidatedPublish, String),
+    /// The config will be added to the proposal instead of being written.
+    Proposed(ValidatedPublish, CopyPreview),
     /// With the reason, unless the config exists or is excluded.
     Skipped(Option<String>),
     Refused(Error),
@@ -374,15 +378,19 @@ impl Configs {
                         .warned
                         .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
-                ItemOutcome::Planned { what, diff, warning } => {
+                ItemOutcome::Planned {
+                    what,
+                    preview,
+                    warning,
+                } => {
                     result.written += 1;
-                    result.add_planned(about, what, diff);
+                    result.add_planned(about, what, preview);
                     result
                         .warned
                         .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
-                ItemOutcome::Proposed(publication, diff) => {
-                    result.add_planned(about, "propose", diff);
+                ItemOutcome::Proposed(publication, preview) => {
+                    result.add_planned(about, "propose", preview);
                     result.proposed.publish(publication);
                 }
                 ItemOutcome::Skipped(reason) => result.skipped.push(import_item(about, reason)),
@@ -447,7 +455,7 @@ impl Configs {
         };
         let publication = self.prepare_write(write, &target.caller)?;
         if routing.proposal.is_some() {
-            return Ok(ItemOutcome::Proposed(publication, planned.diff));
+            return Ok(ItemOutcome::Proposed(publication, planned.preview));
         }
 
         match retry_if_unwritten(|| self.publish(publication.clone(), &target.caller)).await {
@@ -457,7 +465,7 @@ impl Configs {
                     PromotionAction::Unchanged => "same content",
                     _ => "overwrite",
                 },
-                diff: planned.diff,
+                preview: planned.preview,
                 warning,
             }),
             Err(Error::CasMismatch) if options.only_new => Ok(ItemOutcome::Skipped(None)),
@@ -542,5 +550,6 @@ fn import_item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem 
         message,
         reason: None,
         diff: String::new(),
+        changed_attributes: Vec::new(),
     }
 }

@@ -199,7 +199,7 @@ impl SyncDependencies {
         Ok(PlannedStep {
             step,
             expected: compared.map(|stored| BatchStepPrecondition::Content(Md5::of(&stored.content))),
-            diff: planned.diff,
+            diff: planned.preview.diff,
         })
     }
 
