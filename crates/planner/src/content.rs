@@ -52,20 +52,10 @@ pub(crate) fn resulting_content(
 
 /// What applications in the target get right before the copy.
 fn replaced_version(incoming: &Incoming, target: &Target) -> Option<Version> {
-    // A link grants no access to a config that uses secrets, so such a config provides no values.
-    let inherited = target
-        .inherited
-        .as_ref()
-        .filter(|version| !version.uses_secrets());
-    let served = target.stored.as_ref().or(inherited);
-    let scheduled = target.scheduled.as_ref();
-    match scheduled.and_then(|change| change.content.clone()) {
-        Some(content) => Some(Version {
-            content,
-            ..served.unwrap_or(&incoming.version).clone()
-        }),
-        None => served.cloned(),
-    }
+    Some(Version {
+        content: target.served_content()?.clone(),
+        ..target.served_now().unwrap_or(&incoming.version).clone()
+    })
 }
 
 fn protect_marked_values(
@@ -92,6 +82,9 @@ fn protect_marked_values(
         kept: &kept,
     };
     let mut merged = merge(source, replaced, &target.marks, confirmed);
+    if target.is_served_content_hidden() && !merged.matched_marks.is_empty() {
+        return Err(PromotionReason::NoAccess);
+    }
 
     let content = if options.copier.marked_values() == MarkedValues::Keep {
         merged.content.map(Bytes::from).map_err(reason_code)

@@ -46,8 +46,13 @@ impl Copier {
     }
 
     /// The namespaces whose marks apply, together with those of their ancestors and descendants. `source` is `None` if
-    /// it is unknown.
-    pub fn marking_namespaces(self, source: Option<&NamespaceId>, target: &NamespaceId) -> Vec<NamespaceId> {
+    /// it is unknown. `is_new` says that the applications of the target do not get the config yet.
+    pub fn marking_namespaces(
+        self,
+        source: Option<&NamespaceId>,
+        target: &NamespaceId,
+        is_new: bool,
+    ) -> Vec<NamespaceId> {
         let stays_in_environment = match self {
             // The ID in a zip file may be that of a namespace in another cluster.
             Copier::ZipImport
@@ -60,9 +65,9 @@ impl Copier {
             return Vec::new();
         }
         match self.marked_values() {
-            MarkedValues::Keep => source.into_iter().chain([target]).cloned().collect(),
-            // The source of a file need not exist here, or may be another namespace by now.
-            MarkedValues::Hold => vec![target.clone()],
+            // A backup or an export is inspected by copying it into an empty namespace.
+            MarkedValues::Hold if is_new => vec![target.clone()],
+            MarkedValues::Keep | MarkedValues::Hold => source.into_iter().chain([target]).cloned().collect(),
             MarkedValues::Copy => Vec::new(),
         }
     }

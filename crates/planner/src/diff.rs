@@ -53,15 +53,18 @@ impl ConfigPlan {
         changed.map(|(name, _)| name).collect()
     }
 
-    /// The diff from the stored content to the result, for a response that has no room for both contents.
+    /// The diff from what applications get to the result, for a response that has no room for both contents.
     pub fn shortened_diff(&self, target: &Target) -> String {
         let Some(result) = &self.result else {
             return String::new();
         };
         let key = &target.key;
         let name = format!("{}/{}/{}", key.public_namespace(), key.group(), key.data_id());
-        let (old_name, before) = match &target.stored {
-            Some(stored) => (name.as_str(), stored.text()),
+        let (old_name, before) = match target
+            .served_content()
+            .filter(|_| !target.is_served_content_hidden())
+        {
+            Some(served) => (name.as_str(), String::from_utf8_lossy(served)),
             None => (MISSING_LABEL, "".into()),
         };
 

@@ -106,6 +106,8 @@ pub struct Target {
     pub stored: Option<Version>,
     /// The stable version that the namespace inherits.
     pub inherited: Option<Version>,
+    /// Whether the user may not read that version. A link grants no access to a config that uses secrets.
+    pub is_inherited_hidden: bool,
     /// The last change that is scheduled before the copy.
     pub scheduled: Option<ScheduledChange>,
     /// The marks of [`Copier::marking_namespaces`].
@@ -123,11 +125,27 @@ impl Target {
             key,
             stored,
             inherited: None,
+            is_inherited_hidden: false,
             scheduled: None,
             marks: Arc::default(),
             unusable_secrets: Vec::new(),
             counterpart: None,
         }
+    }
+
+    /// The content that applications get right before the copy.
+    pub(crate) fn served_content(&self) -> Option<&Bytes> {
+        let scheduled = self.scheduled.as_ref().and_then(|change| change.content.as_ref());
+        scheduled.or(self.served_now().map(|version| &version.content))
+    }
+
+    pub(crate) fn served_now(&self) -> Option<&Version> {
+        self.stored.as_ref().or(self.inherited.as_ref())
+    }
+
+    /// Whether the user may not read the content that applications get.
+    pub(crate) fn is_served_content_hidden(&self) -> bool {
+        self.stored.is_none() && self.is_inherited_hidden
     }
 }
 

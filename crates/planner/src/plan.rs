@@ -75,10 +75,9 @@ fn resulting_version(
     if options.only_new && exists(incoming, target) {
         return Err(PromotionReason::Exists);
     }
-    let is_asked_for = incoming.selection == Selection::Name || incoming.data_id != target.key.data_id();
     if let Some(counterpart) = &target.counterpart
         && target.stored.is_none()
-        && !is_asked_for
+        && incoming.selection != Selection::Name
         && matches!(options.copier, Copier::Promotion { .. })
     {
         item.cause = format!("the target has {counterpart}");
@@ -210,6 +209,10 @@ impl ConfigPlan {
             name_removed_attributes(&mut change.attributes, &before.attributes);
             item.before = Some(before);
         }
+        let stored = target.stored.as_ref().map(|stored| &stored.content);
+        let served = target.served_content().filter(|served| Some(*served) != stored);
+        let served = served.filter(|_| !target.is_served_content_hidden());
+        item.served_content = served.map(|content| String::from_utf8_lossy(content).into_owned());
         item.change = Some(change);
         item
     }

@@ -63,7 +63,7 @@ fn file_is_copied_unedited_only_if_each_differing_marked_key_is_confirmed() {
 #[test]
 fn marks_apply_unless_a_copy_is_known_to_stay_in_its_environment() {
     let prod = NamespaceId::new("prod");
-    let has_marks = |copier: Copier, source| copier.marking_namespaces(source, &prod).contains(&prod);
+    let has_marks = |copier: Copier, source| copier.marking_namespaces(source, &prod, false).contains(&prod);
     let mapping = Copier::Promotion {
         with_attributes: true,
         maps_suffix: true,
@@ -73,6 +73,59 @@ fn marks_apply_unless_a_copy_is_known_to_stay_in_its_environment() {
     assert!(has_marks(mapping, Some(&prod)));
     assert!(!has_marks(PROMOTION, Some(&prod)));
     assert!(!has_marks(Copier::Restore, Some(&prod)));
+}
+
+#[test]
+fn marks_of_the_source_protect_the_configs_that_a_file_replaces() {
+    let prod = NamespaceId::new("prod");
+    let test = NamespaceId::new("test");
+    for copier in [Copier::ZipImport, Copier::Restore] {
+        assert!(
+            copier
+                .marking_namespaces(Some(&prod), &test, false)
+                .contains(&prod)
+        );
+        assert!(
+            !copier
+                .marking_namespaces(Some(&prod), &test, true)
+                .contains(&prod)
+        );
+    }
+}
+
+#[test]
+fn inherited_config_with_secrets_keeps_its_marked_values_or_holds_the_copy_back() {
+    let attributes = Attributes {
+        secret_versions: SecretPins::parse("db=1"),
+        ..Attributes::default()
+    };
+    let inherited = "db: ${rnacos.secret.db}\npool: 1\n";
+    let mut target = Target {
+        stored: None,
+        inherited: Some(Version::new(inherited.to_owned(), attributes)),
+        ..marked_target("")
+    };
+    let plan = |content, target: &Target| {
+        plan_config(&incoming(content), target, &PROMOTION.into()).into_item(target)
+    };
+    let item = plan("db: test\npool: 2\n", &target);
+    assert_eq!(
+        item.change.expect("a change").content,
+        "db: ${rnacos.secret.db}\npool: 2\n"
+    );
+    assert_eq!(item.served_content.as_deref(), Some(inherited));
+
+    target.is_inherited_hidden = true;
+    let item = plan("pool: 2\n", &target);
+    assert_eq!(item.reason, Some(PromotionReason::NoAccess));
+    assert_eq!((item.kept_keys.len(), item.served_content), (0, None));
+
+    target.marks = Arc::default();
+    let item = plan("pool: 2\n", &target);
+    assert_eq!(
+        (item.action, item.served_content),
+        (PromotionAction::Create, None)
+    );
 }
 
 #[test]

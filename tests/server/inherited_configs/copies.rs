@@ -85,3 +85,31 @@ async fn environment_specific_keys_keep_inherited_values() {
     assert_eq!(family.read("ann", NAME).await.as_deref(), Ok(merged));
     family.server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn proposed_first_override_does_not_revert_a_later_change_of_the_parent() {
+    let family = Family::start_with_source().await;
+    let propose_and_publish = async |inherited: Option<&str>| {
+        let planned = family.plan_promotion(false).await;
+        let release = json!({"changes": [planned["change"]], "propose": true, "reason": "promotion"});
+        let proposed = family.post_json("/v3/console/rnacos/releases", release).await;
+        if let Some(content) = inherited {
+            family.publish("dev", NAME, content).await;
+        }
+        let id = &proposed["proposal"];
+        let query = format!("action=publish&id={id}&revision={id}");
+        let published = family.send("PUT", "/v3/console/rnacos/proposals", &query).await;
+        (planned, published.status)
+    };
+
+    let moved = "url: moved\npool: 1\n";
+    let (planned, status) = propose_and_publish(Some(moved)).await;
+    assert_eq!(planned["servedContent"], INHERITED);
+    assert_eq!(status, 409);
+    assert_eq!(family.read("ann", NAME).await.as_deref(), Ok(moved));
+
+    let (_, status) = propose_and_publish(None).await;
+    assert_eq!(status, 200);
+    assert_eq!(family.read("ann", NAME).await.as_deref(), Ok(COPIED));
+    family.server.close().await;
+}

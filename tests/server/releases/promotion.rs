@@ -454,3 +454,25 @@ async fn comparison_ignores_marked_keys() {
         .await;
     assert_eq!(compare().await[1], "differs");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scheduled_clone_keeps_the_value_of_an_earlier_schedule() {
+    let site = ReleaseFixture::with_marked_key().await;
+    let at_ms: i64 = 4_070_908_800_000;
+    let moved = config_change("prod", "shop.yaml", Some("db:\n  host: mysql.new\npool: 10\n"));
+    site.release(json!({"changes": [moved], "atMs": at_ms, "reason": "move"}))
+        .await;
+
+    let plan = site.plan(json!({"pattern": "shop.yaml"})).await;
+    let ids = json!([{"cfgId": plan["items"][0]["source"]["id"]}]).to_string();
+    let route = format!(
+        "/v3/console/cs/config/clone?targetNamespaceId=prod&policy=OVERWRITE&dryRun=true&reason=clone&atMs={}",
+        at_ms + 60_000
+    );
+    let (_, result) = site.send(&site.admin, "POST", &route, &ids).await;
+    assert_eq!(
+        result["plannedData"][0]["diff"],
+        "--- prod/g/shop.yaml\n+++ prod/g/shop.yaml\n@@ -1,3 +1,3 @@\n db:\n   host: mysql.new\n-pool: 10\n+pool: 20\n",
+        "{result}"
+    );
+}

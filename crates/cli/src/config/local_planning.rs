@@ -39,7 +39,8 @@ pub(crate) async fn plan_locally(
     for (incoming, key) in copies {
         let source = incoming.namespace.as_ref().unwrap_or(&id);
         let environments = [source.as_public_str().to_owned(), namespace.to_owned()];
-        let mut counterparts = suffixes::counterparts(key.data_id(), &environments).into_iter();
+        let counterparts = suffixes::counterparts(key.data_id(), &environments).into_iter();
+        let mut counterparts = counterparts.filter(|other| *other != incoming.data_id);
         let config = stored.remove(&(key.group().to_owned(), key.data_id().to_owned()));
         let version = config.map(|config| to_version(key.data_id(), config));
         let target = Target {

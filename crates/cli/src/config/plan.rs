@@ -187,6 +187,8 @@ struct PublishPlan {
     conflicts: BTreeMap<String, PushConflict>,
     /// The diffs that have been computed, by GROUP/DATA_ID.
     diffs: BTreeMap<String, String>,
+    /// For a copy: the remarks on new configs, by GROUP/DATA_ID.
+    new_notes: BTreeMap<String, String>,
     /// For a copy: the diffs that are shown before the plan, safe for a terminal.
     preview: String,
     /// For a push: what its directory has seen.

@@ -208,6 +208,10 @@ pub struct PromotionItem {
     pub forbidden_secrets: Vec<String>,
     /// With `atMs`: the last proposal that is scheduled to change the target before that time.
     pub earlier_proposal: Option<u64>,
+    /// The content that applications get right before the copy, if the target inherits it or a proposal is scheduled to
+    /// publish it. Show the diff from this content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub served_content: Option<String>,
     /// The version that an update replaces.
     pub before: Option<ReplacedVersion>,
     /// The change to send in a release, for `create` and `update`.
@@ -237,6 +241,7 @@ impl PromotionItem {
             missing_secrets: Vec::new(),
             forbidden_secrets: Vec::new(),
             earlier_proposal: None,
+            served_content: None,
             before: None,
             change: None,
         }

@@ -88,6 +88,7 @@ features! {
     KeptDescriptions = 10, "A publish without `desc` keeps the description";
     LongGrayNames = 10, "The name of a gray version can have 128 characters in 255 bytes, instead of 128 bytes";
     PlannedMarks = 10, "A new environment-specific key must match a key, and a planned copy is not released if these keys have changed";
+    InheritedBases = 10, "The proposal of a first override becomes outdated if the inherited config changes";
 }
 
 impl Feature {

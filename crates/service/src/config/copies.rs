@@ -10,8 +10,8 @@ use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use domain::access::{Action, Resource};
 use domain::api::promotion::{BaseMarks, PromotionAction, PromotionItem, PromotionReason};
-use domain::config::VersionSelector;
 use domain::config::batch::BatchStepOperation;
+use domain::config::{Entry, VersionSelector};
 use domain::model::{ConfigKey, NamespaceId, Reason};
 use domain::secret::{SecretId, reference};
 use engine::error::{Error, Result};
@@ -59,7 +59,17 @@ impl<'a> TargetReader<'a> {
     /// Finds the last change of each target that is scheduled at or before `at_ms`.
     pub(super) fn read_schedules(&mut self, targets: &HashSet<&ConfigKey>, at_ms: i64) -> Result<()> {
         let state = &self.configs.state;
-        for proposal in state.scheduled_proposals().map_err(table_read_error)? {
+        let keys = Vec::from_iter(targets.iter().copied().cloned());
+        let ids = state.proposal_index().schedules_changing(&keys);
+        if ids.is_empty() {
+            return Ok(());
+        }
+
+        let scheduled = state.scheduled_proposals().map_err(table_read_error)?;
+        for proposal in scheduled
+            .into_iter()
+            .filter(|proposal| ids.contains(&proposal.id))
+        {
             let schedule = proposal.schedule.as_ref();
             let is_earlier = schedule.is_some_and(|schedule| schedule.time.at_ms <= at_ms);
             if !is_earlier || proposal.rotation.is_some() {
@@ -86,21 +96,33 @@ impl<'a> TargetReader<'a> {
     pub(crate) fn read(&mut self, incoming: &Incoming, key: ConfigKey) -> Result<Target> {
         let state = &self.configs.state;
         let stored = state.get(&key).as_deref().map(Version::from);
-        let inherited = state.inherited_stable_version(&key).as_deref().map(Version::from);
+        let inherited = state.inherited_stable_version(&key);
+        let is_hidden = |entry: &Entry| {
+            let resource = Resource::config(&entry.key);
+            let releases = &self.configs.releases;
+            !entry.attributes.secret_versions.is_empty()
+                && releases
+                    .check_permission(self.caller, resource, Action::Read)
+                    .is_err()
+        };
         let mut target = Target {
-            inherited,
+            inherited: inherited.as_deref().map(Version::from),
+            is_inherited_hidden: inherited.as_deref().is_some_and(is_hidden),
             scheduled: self.scheduled.get(&key).cloned(),
-            marks: self.marks(incoming, &key)?.marks,
             ..Target::new(key, stored)
         };
+        target.marks = self.marks(incoming, &target)?.marks;
         target.unusable_secrets = self.unusable_secrets(incoming, &target);
         Ok(target)
     }
 
     /// The marks are read once, so that the whole copy respects the same ones.
-    pub(super) fn marks(&mut self, incoming: &Incoming, key: &ConfigKey) -> Result<AppliedMarks> {
+    pub(super) fn marks(&mut self, incoming: &Incoming, target: &Target) -> Result<AppliedMarks> {
         let source = incoming.namespace.as_ref();
-        let namespaces = self.copier.marking_namespaces(source, &key.namespace_id());
+        let is_new = target.stored.is_none() && target.inherited.is_none();
+        let namespaces = self
+            .copier
+            .marking_namespaces(source, &target.key.namespace_id(), is_new);
         if let Some(known) = self.marks.get(&namespaces) {
             return Ok(known.clone());
         }
@@ -180,7 +202,15 @@ pub async fn plan_copy(
     key: ConfigKey,
     options: &Options,
 ) -> Result<PlannedCopy> {
-    let target = TargetReader::new(configs, caller, options.copier).read(&incoming, key)?;
+    let mut reader = TargetReader::new(configs, caller, options.copier);
+    if let Some(at_ms) = caller
+        .release_options
+        .proposal
+        .and_then(|proposal| proposal.at_ms)
+    {
+        reader.read_schedules(&HashSet::from([&key]), at_ms)?;
+    }
+    let target = reader.read(&incoming, key)?;
     let has_marks = !target.marks.is_empty();
     let is_dry_run = caller.release_options.is_dry_run;
     let resource = Resource::config(&target.key);

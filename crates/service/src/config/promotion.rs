@@ -72,7 +72,7 @@ pub fn plan_promotion(
     let mut sources = BTreeSet::from_iter(page.configs.iter().map(|selected| selected.source.namespace_id()));
     let marking = sources
         .iter()
-        .flat_map(|source| copier.marking_namespaces(Some(source), &target));
+        .flat_map(|source| copier.marking_namespaces(Some(source), &target, false));
     let marking =
         BTreeSet::from_iter(marking.flat_map(|namespace| configs.with_linked_namespaces(&namespace)));
     let readable = marking
@@ -179,7 +179,8 @@ fn counterpart(configs: &Configs, planner: &PagePlanner<'_>, selected: &Selected
     let mut candidates = suffixes::counterparts(target.data_id(), &environments).into_iter();
     candidates.find(|data_id| {
         let key = ConfigKey::new(&target.namespace_id(), target.group(), data_id);
-        configs.state.get(&key).is_some() && planner.may_read(&key)
+        let is_mapped_source = data_id == selected.source.data_id();
+        !is_mapped_source && configs.state.get(&key).is_some() && planner.may_read(&key)
     })
 }
 

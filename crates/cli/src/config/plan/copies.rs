@@ -108,23 +108,35 @@ impl PublishPlan {
                 list_keys(&item.copied_keys)
             ));
         }
+        let mut remarks = Vec::new();
+        if !item.kept_keys.is_empty() {
+            remarks.push(format!("keeps {}", list_keys(&item.kept_keys)));
+        }
+        if item.keeps_providers {
+            remarks.push("the Dubbo mapping keeps its providers".to_owned());
+        }
+        let context_lines = match detail {
+            DiffDetail::Full => CONTEXT_LINES,
+            DiffDetail::ChangedLines => 0,
+        };
+
         let Some(before) = item.before else {
-            if detail == DiffDetail::Full {
-                let diff = labeled_diff((MISSING_LABEL, ""), (&label, &desired.content), CONTEXT_LINES);
-                self.diffs.insert(name, diff);
-            }
+            let after = (label.as_str(), desired.content.as_str());
+            let diff = match &item.served_content {
+                Some(served) => labeled_diff((&label, served), after, context_lines),
+                None if detail == DiffDetail::Full => labeled_diff((MISSING_LABEL, ""), after, context_lines),
+                None => String::new(),
+            };
+            self.diffs.insert(name.clone(), diff);
+            self.new_notes.insert(name, remarks.join("; "));
             self.new.push(desired);
             return;
         };
 
         let replaced = Config {
-            content: before.content,
+            content: item.served_content.unwrap_or(before.content),
             attributes: Attributes::from(before.attributes),
             ..Config::default()
-        };
-        let context_lines = match detail {
-            DiffDetail::Full => CONTEXT_LINES,
-            DiffDetail::ChangedLines => 0,
         };
         let diff = update_diff((&label, &replaced), (&label, &desired), context_lines);
         self.diffs.insert(name.clone(), diff);
@@ -142,14 +154,8 @@ impl PublishPlan {
             attributes: Some(Box::new(replaced.attributes)),
         };
         let mut changed = ChangedConfig::new(desired, current, attribute_names, item.earlier_proposal);
-        let mut remarks = Vec::from_iter(Some(changed.note).filter(|note| !note.is_empty()));
-        if !item.kept_keys.is_empty() {
-            remarks.push(format!("keeps {}", list_keys(&item.kept_keys)));
-        }
-        if item.keeps_providers {
-            remarks.push("the Dubbo mapping keeps its providers".to_owned());
-        }
-        changed.note = remarks.join("; ");
+        let note = Some(changed.note).filter(|note| !note.is_empty());
+        changed.note = Vec::from_iter(note.into_iter().chain(remarks)).join("; ");
         self.changed.push(changed);
     }
 }

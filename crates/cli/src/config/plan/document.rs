@@ -73,7 +73,8 @@ impl PublishPlan {
     pub(super) fn document(&self, namespace: &str) -> PlanDocument {
         let mut changes = Vec::new();
         for config in &self.new {
-            let note = config.encryption_warning().unwrap_or_default();
+            let planned_note = self.new_notes.get(&config.name()).map(String::as_str);
+            let note = planned_note.or(config.encryption_warning()).unwrap_or_default();
             changes.push(self.describe_change(&config.name(), Action::Create, note));
         }
         for change in &self.changed {

@@ -596,6 +596,7 @@ impl State {
                     && proposal.refers_to_newer_secret(step, &self.secrets))
                 || (step.authorship().source == ChangeSource::Push
                     && self.reader.is_outdated_push(proposal, proposed)?)
+                || self.reader.hides_newer_inherited_config(proposal, proposed)?
             {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });

@@ -10,6 +10,7 @@ use crate::access::Directory;
 use crate::ai::prompts_and_skills::{Key, Resource};
 use crate::config::Publish;
 use crate::config::batch::{BatchStep, BatchStepOperation, StoredConfigVersions};
+use crate::config::provenance::ChangeSource;
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::prompt_or_skill_view::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
@@ -200,6 +201,7 @@ impl Reader {
             || self.is_gray_step_outdated(stored, proposal, change)?
             || self.refers_to_newer_secret(proposal, change)?
             || self.is_outdated_push(proposal, change)?
+            || self.hides_newer_inherited_config(proposal, change)?
         {
             return Ok(true);
         }
@@ -209,6 +211,33 @@ impl Reader {
             && !self
                 .earlier_scheduled_changes(proposal, change, scheduled)
                 .any(is_publishable))
+    }
+
+    /// Whether a proposed first override would revert a change that an ancestor has published since. A push is exempt,
+    /// because its file does not derive from the inherited content.
+    pub(in crate::state) fn hides_newer_inherited_config(
+        &self,
+        proposal: &Proposal,
+        change: &ProposedChange,
+    ) -> Result<bool, ReadError> {
+        let is_first_override =
+            change.old_md5.is_empty() && !change.new_md5.is_empty() && change.gray_name.is_empty();
+        if !is_first_override || !self.has_feature(Feature::InheritedBases) {
+            return Ok(false);
+        }
+        let key = change.key();
+        let is_newer = self.inherited_stable_version(&key).is_some_and(|inherited| {
+            inherited.provenance.revision >= crate::state::first_id_for_log_index(raft::Index(proposal.id))
+                && inherited.modified_ms >= proposal.revised_ms
+                && inherited.md5_hex.as_str() != change.new_md5
+        });
+        if !is_newer {
+            return Ok(false);
+        }
+
+        let steps = self.proposal_contents(proposal.id)?;
+        let is_pushed = |step: &BatchStep| step.authorship().source == ChangeSource::Push;
+        Ok(steps.iter().any(|step| *step.key() == key && !is_pushed(step)))
     }
 
     fn refers_to_newer_secret(

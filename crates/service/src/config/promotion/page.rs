@@ -78,9 +78,11 @@ impl<'a> PagePlanner<'a> {
         };
         let mut item = plan_config(incoming, &target, &options).into_item(&target);
         if item.action != PromotionAction::Skip {
-            let stored_bytes = target.stored.map_or(0, |stored| stored.content.len());
+            let stored_bytes = target.stored.as_ref().map_or(0, |stored| stored.content.len());
+            let served_bytes = item.served_content.as_ref().map_or(0, String::len);
             let result_bytes = item.change.as_ref().map_or(0, |change| change.content.len());
-            self.content_bytes += incoming.version.content.len().max(result_bytes) + stored_bytes;
+            self.content_bytes +=
+                incoming.version.content.len().max(result_bytes) + stored_bytes + served_bytes;
         }
 
         if let Some(before) = &mut item.before {
@@ -90,7 +92,7 @@ impl<'a> PagePlanner<'a> {
         if let Some(change) = &mut item.change
             && self.configs.state.has_feature(Feature::PlannedMarks)
         {
-            change.base_marks = self.targets.marks(incoming, key)?.base;
+            change.base_marks = self.targets.marks(incoming, &target)?.base;
         }
         Ok(item)
     }

@@ -119,6 +119,10 @@ impl Configs {
                 confirmations: None,
             });
         });
+        if mapping.is_some() {
+            // Within one namespace, the configs without the suffix are their own targets.
+            configs.retain(|selected| selected.source != selected.target);
+        }
         Ok(configs)
     }
 }
